@@ -78,7 +78,7 @@ impl Source<'_> {
         let sources: Vec<_> = files.iter().cloned().map(Arc::new).collect();
         let chunks = read_chunks(&sources, rules, self.chunk_bytes);
         for chunk in chunks.iter().flatten().flat_map(|file| &*file.chunks) {
-            expected.add(chunk.outline());
+            expected.add(chunk.tree());
         }
         Ok(match chunks.and_then(|chunks| join_chunks(&chunks, rules)) {
             Some(joined) => Answer::Desired {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use support::mirror::{fetched, options, options_for, read, reported, revision, without_place};
 use support::repository::Repository;
-use treekeeper::git::{CatFile, GitError, Mirror, ReadLimits, Relation, escape};
+use treekeeper::git::{GitError, LastingGits, Mirror, ReadLimits, Relation, escape};
 
 #[test]
 fn first_and_second_fetch_and_a_new_commit() {
@@ -270,7 +270,7 @@ fn a_git_that_stays_says_what_others_do_and_is_started_once() {
         let path = repository.path_with_git(&format!("echo \"$*\" >> {}", log.display()));
         let logged = options_for(&repository, &repository.url(), &[("PATH", &path)]);
         let mut deployed = revision(&repository.commit(&[("a.zk", "/a"), ("empty.zk", "")]));
-        let (root, cat_file) = (deployed.clone(), Arc::new(CatFile::default()));
+        let (root, lasting) = (deployed.clone(), Arc::new(LastingGits::default()));
         let mut push = |commit: &str| {
             let tip = revision(commit);
             let look = |mut mirror: Mirror| {
@@ -284,7 +284,7 @@ fn a_git_that_stays_says_what_others_do_and_is_started_once() {
                 (known, survey, files)
             };
             let mirror = Mirror::open(logged.clone()).unwrap();
-            let said = look(mirror.asking(Arc::clone(&cat_file)));
+            let said = look(mirror.asking(Arc::clone(&lasting)));
             let started = std::fs::read_to_string(&log).unwrap().lines().count();
             assert_eq!(said, look(Mirror::open(options(&repository)).unwrap()));
             deployed = tip;

@@ -41,7 +41,7 @@ impl Daemon {
         let (settings, syncer) = in_process::syncer(&scene, PATIENT);
         Daemon {
             link: wait(Link::open(syncer.access())).unwrap().remembering(),
-            repository: settings.repository().unwrap(),
+            repository: settings.repository().unwrap().remembering(),
             scene,
             syncer,
         }

@@ -7,10 +7,9 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashSet};
-use std::iter;
+use std::collections::BTreeSet;
 
-use crate::model::{DesiredNode, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
+use crate::model::{LiveNode, LiveTree, Subtrees, Tree, ZnodePath, Zxid};
 use crate::operation::Scope;
 
 /// Written znodes that are remembered one by one: reading more of them costs as much as reading everything.
@@ -23,7 +22,7 @@ const ZNODES_MAX: usize = 4_000_000;
 pub struct TreeCache {
     tree: LiveTree,
     /// Subtrees that are known completely, and were watched before they were read.
-    known: HashSet<ZnodePath>,
+    known: Subtrees,
     /// Znodes below these that were written since they were last read.
     written: BTreeSet<ZnodePath>,
     /// Those of them that are being read: whoever reads may give up.
@@ -45,7 +44,7 @@ impl Default for TreeCache {
     fn default() -> TreeCache {
         TreeCache {
             tree: Tree::new(LiveNode::unread()),
-            known: HashSet::new(),
+            known: Subtrees::default(),
             written: BTreeSet::new(),
             reading: BTreeSet::new(),
             generation: 0,
@@ -84,15 +83,16 @@ impl TreeCache {
     /// Returns what to read for an answer about `scope`, whose subtrees are watched from before this on. Every report that
     /// has arrived must have been noted.
     pub fn missing(&mut self, scope: &Scope) -> Missing {
-        let unknown = scope.subtrees.iter().filter(|path| !covers(&self.known, path));
-        let unknown: HashSet<ZnodePath> = unknown.cloned().collect();
+        let mut subtrees = self.known.lacking(&scope.subtrees);
+        let mut unknown = Subtrees::default();
+        unknown.extend(subtrees.iter().cloned());
         self.reading.append(&mut self.written);
         // Those that are read alone are not watched.
         let nodes: BTreeSet<&ZnodePath> = scope.nodes.iter().chain(&self.reading).collect();
-        let nodes = nodes.into_iter().filter(|path| !covers(&unknown, path));
+        let nodes = nodes.into_iter().filter(|path| !unknown.covers(path));
         let nodes = nodes.cloned().collect();
-        let mut subtrees: Vec<ZnodePath> = unknown.into_iter().collect();
         subtrees.sort_unstable();
+        subtrees.dedup();
         Missing {
             scope: Scope { subtrees, nodes },
             generation: self.generation,
@@ -112,7 +112,7 @@ impl TreeCache {
         let Scope { subtrees, nodes } = missing.scope;
         // Parents come before their children.
         for path in nodes {
-            if !self.put(&path, read) && covers(&self.known, &path) {
+            if !self.put(&path, read) && self.known.covers(&path) {
                 self.written.insert(path);
             }
         }
@@ -171,23 +171,4 @@ impl TreeCache {
         self.tree.graft(parent, read, found);
         read.unread_from(found).next().is_none()
     }
-}
-
-/// Makes live znodes refer to the data of the files where both are the same bytes, so that a tree in memory has them once.
-pub fn share_data(live: &mut LiveTree, desired: &Tree<DesiredNode>) {
-    let mut stack = vec![(live.root(), desired.root())];
-    while let Some((found, wanted)) = stack.pop() {
-        let data = &desired.content(wanted).data;
-        if !data.is_empty() && live.content(found).data == *data {
-            live.content_mut(found).data = data.clone();
-        }
-        let both = |child| Some((child, desired.child(wanted, live.name(child))?));
-        stack.extend(live.children(found).filter_map(both));
-    }
-}
-
-/// Returns whether a path is one of these, or below one.
-fn covers(subtrees: &HashSet<ZnodePath>, path: &ZnodePath) -> bool {
-    let mut above = iter::successors(path.parent(), ZnodePath::parent);
-    subtrees.contains(path) || (!subtrees.is_empty() && above.any(|path| subtrees.contains(&path)))
 }

@@ -28,7 +28,7 @@ mod write_once;
 use std::time::Duration;
 
 pub use barrier::Barrier;
-pub use cache::{Missing, TreeCache, share_data};
+pub use cache::{Missing, TreeCache};
 pub use candidate::{NewCandidate, contender};
 pub use cluster::ReadCluster;
 pub use departure::Departure;

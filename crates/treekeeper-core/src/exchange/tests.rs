@@ -310,7 +310,7 @@ fn a_reader_is_finished_when_all_is_read_and_every_guess_decided() {
             let parent = tree.add(tree.root(), "a", ());
             tree.add(parent, "x", ());
             let mut expected = Expected::default();
-            expected.add(crate::model::Outline::new(&tree));
+            expected.add(&tree.map(|_| Default::default()));
             let mut reader = reader();
             let batch = reader.next(0, &expected).unwrap();
             let stat = Stat {

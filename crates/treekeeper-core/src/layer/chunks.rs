@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{LayerLimits, Rules, finish, join};
+use super::{Evaluated, LayerLimits, Rules, finish, join};
 use crate::model::{
-    DesiredNode, DesiredTree, Outline, Overlay, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
+    DesiredNode, DesiredTree, Overlay, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
 };
 use crate::treefile::{self, FileTree, ParseLimits};
 
@@ -34,18 +34,18 @@ impl Chunk {
         }
     }
 
-    /// Returns the names of its desired nodes.
-    pub fn outline(&self) -> Outline {
-        Outline::new(&self.tree)
+    /// Returns its nodes.
+    pub fn tree(&self) -> &Tree<DesiredNode> {
+        &self.tree
     }
 }
 
-/// A file in chunks, in order. A clone shares them.
+/// A file in chunks, in order.
 #[derive(Clone, Debug)]
 pub struct ChunkedFile {
     /// The size of the entire file.
     pub bytes: usize,
-    pub chunks: Arc<[Chunk]>,
+    pub chunks: Vec<Chunk>,
 }
 
 /// Returns whether a file of this name and size may be read in chunks.
@@ -82,7 +82,8 @@ fn encoded(text: &[u8], rules: &Rules, steps_max: usize) -> Option<Chunk> {
 
 /// Returns what a chunk desires, joined and merged as complete files are.
 fn merged(text: &[u8], rules: &Rules, steps_max: usize) -> Option<Chunk> {
-    let (file, steps) = treefile::parse_chunk(text, &rules.parse_limits, steps_max)?;
+    let file = treefile::parse_chunk(text, &rules.parse_limits, steps_max)?;
+    let steps = file.steps;
     if has_paths(&file) {
         return None;
     }
@@ -113,17 +114,8 @@ fn node_data_bytes(parse: &ParseLimits, layer: &LayerLimits) -> usize {
     parse.node_data_bytes.min(layer.node_data_bytes)
 }
 
-/// What files desire together, and what counts towards their limits.
-#[derive(Clone, Debug)]
-pub struct Joined {
-    pub desired: DesiredTree,
-    znodes: usize,
-    /// Bytes of the names of top-level nodes.
-    name_bytes: usize,
-}
-
 /// Returns what all files desire together; `None` if only reading the complete files can decide.
-pub fn join_chunks(files: &[ChunkedFile], rules: &Rules) -> Option<Joined> {
+pub fn join_chunks(files: &[ChunkedFile], rules: &Rules) -> Option<Evaluated> {
     let (mut znodes, mut name_bytes) = (0, 0);
     for file in files {
         let (file_znodes, file_names) = file.measure(rules)?;
@@ -138,16 +130,16 @@ pub fn join_chunks(files: &[ChunkedFile], rules: &Rules) -> Option<Joined> {
     let tops = tree.children(tree.root());
     let roots: BTreeMap<Box<str>, RootScope> =
         tops.map(|top| (tree.name(top).into(), RootScope::Trim)).collect();
-    let joined = Joined {
+    let limits = &rules.layer_limits;
+    let steps = |file: &ChunkedFile| file.chunks.iter().map(|chunk| chunk.steps).sum();
+    (znodes <= limits.znodes && name_bytes <= limits.child_names_bytes).then(|| Evaluated {
         desired: DesiredTree {
             tree,
             roots: Arc::new(roots),
             mounted: Vec::new(),
         },
-        znodes,
-        name_bytes,
-    };
-    joined.is_within(rules).then_some(joined)
+        steps: files.iter().map(steps).collect(),
+    })
 }
 
 impl ChunkedFile {
@@ -164,32 +156,5 @@ impl ChunkedFile {
     }
 }
 
-impl Joined {
-    /// Returns the same with other files, each given as it was and as it is, at the cost of these alone; `None` if that takes
-    /// more than the other files show.
-    pub fn with<'f>(
-        &self,
-        changed: impl Iterator<Item = (&'f ChunkedFile, &'f ChunkedFile)> + Clone,
-        rules: &Rules,
-    ) -> Option<Joined> {
-        let mut joined = self.clone();
-        for (old, new) in changed.clone() {
-            let ((old_znodes, old_names), (znodes, names)) = (old.measure(rules)?, new.measure(rules)?);
-            joined.znodes = joined.znodes + znodes - old_znodes;
-            joined.name_bytes = joined.name_bytes + names - old_names;
-        }
-        let trees = |file: &'f ChunkedFile| file.chunks.iter().map(|chunk| &chunk.tree);
-        let old = changed.clone().flat_map(|(old, _)| trees(old));
-        let new = changed.flat_map(|(_, new)| trees(new));
-        let is_done = joined.is_within(rules) && joined.desired.tree.replace_tops(old, new);
-        is_done.then_some(joined)
-    }
-
-    fn is_within(&self, rules: &Rules) -> bool {
-        let limits = &rules.layer_limits;
-        self.znodes <= limits.znodes && self.name_bytes <= limits.child_names_bytes
-    }
-}
-
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

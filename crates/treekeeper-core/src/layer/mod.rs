@@ -6,6 +6,7 @@
 mod chunks;
 mod draft;
 mod finish;
+mod index;
 mod join;
 mod leaves;
 mod links;
@@ -18,15 +19,18 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use chunks::{Chunk, ChunkedFile, Joined, join_chunks, may_be_chunked, read_chunk};
+pub use chunks::{Chunk, ChunkedFile, join_chunks, may_be_chunked, read_chunk};
 
 use crate::code::Code;
 use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
+pub use index::{Index, IndexedFile, Revised};
 pub use leaves::{Leaf, leaves, print_leaves};
 pub use links::dangling_links;
-pub use mounts::{Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, refused, select};
+pub use mounts::{
+    Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, patch, refused, select,
+};
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 
 /// How big the trees of all files together may be.
@@ -74,6 +78,14 @@ pub struct Rules {
     pub files: FileValues,
 }
 
+/// What files desire together.
+#[derive(Clone, Debug)]
+pub struct Evaluated {
+    pub desired: DesiredTree,
+    /// The steps that the expressions of each file took.
+    pub steps: Vec<usize>,
+}
+
 /// What files desire below a node of the live tree.
 #[derive(Clone, Debug)]
 pub struct Graft {
@@ -89,10 +101,25 @@ pub struct Graft {
 /// There is a tree even with diagnostics if only the parser found something: it is good for counting, and for
 /// nothing else.
 pub fn read(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, Vec<Diagnostic>) {
+    let (evaluated, diagnostics) = read_counting(files, rules);
+    (evaluated.map(|evaluated| evaluated.desired), diagnostics)
+}
+
+/// Returns what the texts of `files` desire together.
+///
+/// # Errors
+/// Everything that is wrong with them.
+pub fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<Evaluated, Vec<Diagnostic>> {
+    let files: Vec<_> = files.into_iter().map(Arc::new).collect();
+    let (evaluated, diagnostics) = read_counting(&files, rules);
+    evaluated.filter(|_| diagnostics.is_empty()).ok_or(diagnostics)
+}
+
+fn read_counting(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<Evaluated>, Vec<Diagnostic>) {
     // A chunk's nodes are dropped before those of the next are made, which is twice as fast.
     let chunks = read_chunks(files, rules, treefile::CHUNK_BYTES);
     match chunks.and_then(|chunks| join_chunks(&chunks, rules)) {
-        Some(joined) => (Some(joined.desired), Vec::new()),
+        Some(joined) => (Some(joined), Vec::new()),
         None => read_whole(files, rules),
     }
 }
@@ -117,7 +144,7 @@ pub fn read_chunks(files: &[Arc<SourceFile>], rules: &Rules, chunk_bytes: usize)
 }
 
 /// Returns what the texts of `files` desire together, and everything that is wrong with them.
-fn read_whole(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, Vec<Diagnostic>) {
+fn read_whole(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<Evaluated>, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let mut trees = Vec::new();
     for file in files {
@@ -125,8 +152,9 @@ fn read_whole(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>,
         trees.push(tree);
         diagnostics.extend(found);
     }
+    let steps = trees.iter().map(|tree| tree.steps).collect();
     match merge_layers(trees, rules) {
-        Ok(desired) => (Some(desired), diagnostics),
+        Ok(desired) => (Some(Evaluated { desired, steps }), diagnostics),
         Err(more) => (None, joined_diagnostics(diagnostics, more)),
     }
 }

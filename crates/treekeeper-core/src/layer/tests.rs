@@ -57,6 +57,7 @@ fn file(name: &str, text: &str) -> FileTree {
             bytes: text.as_bytes().into(),
         }),
         nodes,
+        steps: 0,
     }
 }
 

@@ -1,6 +1,7 @@
 //! What the files want the tree to be.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use super::{SharedBytes, Tree, ZnodePath};
@@ -17,7 +18,7 @@ pub enum RootScope {
 }
 
 /// A node that the files define: its encoded data (`codec::encode`).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DesiredNode {
     /// The bytes to store: canonical JSON or the raw bytes of a lone `string_value`.
     pub data: SharedBytes,
@@ -56,6 +57,38 @@ impl DesiredTree {
     /// Returns whether a root of another commit, named as in `roots`, is managed, or is within one that is.
     pub fn defines(&self, root: &str) -> bool {
         self.roots.contains_key(root) || self.root_of(&ZnodePath::root().join(root)).is_some()
+    }
+
+    /// Returns the roots whose names begin like the top-level znode of `path`: all that are above or below it, and few others.
+    pub fn roots_near<'a>(&'a self, path: &'a ZnodePath) -> impl Iterator<Item = (&'a str, RootScope)> {
+        let top = path.names().next().unwrap_or_default();
+        let later = self
+            .roots
+            .range::<str, _>((Bound::Included(top), Bound::Unbounded));
+        later.map_while(move |(root, scope)| root.starts_with(top).then_some((&**root, *scope)))
+    }
+
+    /// Replaces everything at and below the top-level znodes with these names by `part`, which has no others.
+    pub fn replace_tops(&mut self, names: &BTreeSet<Box<str>>, part: &DesiredTree) {
+        self.tree.replace_tops(names, &part.tree);
+        let is_replaced = |root: &str| root.split('/').next().is_some_and(|top| names.contains(top));
+        let mounts = self.mounted.len();
+        self.mounted
+            .retain(|mounted| !is_replaced(&mounted.at.as_str()[1..]));
+        // Roots that stay the same are still shared, and so known to be the same.
+        if mounts == self.mounted.len()
+            && part.mounted.is_empty()
+            && names
+                .iter()
+                .all(|name| self.roots.get(name) == part.roots.get(name))
+        {
+            return;
+        }
+        self.mounted.extend_from_slice(&part.mounted);
+        self.mounted.sort_by(|one, other| one.at.cmp(&other.at));
+        let roots = Arc::make_mut(&mut self.roots);
+        roots.retain(|root, _| !is_replaced(root));
+        roots.extend(BTreeMap::clone(&part.roots));
     }
 
     /// Returns whether the data at a path are those of a file as it is.

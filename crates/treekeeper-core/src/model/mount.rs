@@ -17,7 +17,7 @@ pub const NODE_DATA_FILE: &str = ".znode-data";
 const IGNORE_MAX: usize = 100;
 
 /// Where known systems keep what they need to run: Kafka, HBase, BookKeeper, Pulsar, Druid, Solr and ClickHouse.
-static RUN_TIME_ROOTS: LazyLock<[ZnodePath; 10]> = LazyLock::new(|| {
+pub(crate) static RUN_TIME_ROOTS: LazyLock<[ZnodePath; 10]> = LazyLock::new(|| {
     [
         "/brokers",
         "/controller",

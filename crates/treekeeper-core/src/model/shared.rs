@@ -72,7 +72,9 @@ impl From<Box<[u8]>> for SharedBytes {
 
 impl PartialEq for SharedBytes {
     fn eq(&self, other: &SharedBytes) -> bool {
-        self.as_slice() == other.as_slice()
+        let (mine, theirs) = (self.as_slice(), other.as_slice());
+        // Bytes that both share need not be looked at.
+        std::ptr::eq(mine, theirs) || mine == theirs
     }
 }
 

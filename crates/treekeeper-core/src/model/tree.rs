@@ -7,8 +7,6 @@
 mod build;
 mod edit;
 
-use std::cell::LazyCell;
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::ZnodePath;
@@ -287,17 +285,16 @@ impl<T> Tree<T> {
     /// Returns, for each top-level node in its order, the place that it had in the order of `older`; `None` if it is not
     /// known to be the same with everything below it.
     pub fn places_in(&self, older: &Tree<T>) -> Vec<Option<usize>> {
-        let all = LazyCell::new(|| {
-            let places = 0..older.tops.order.len();
-            let places = places.filter_map(|place| Some((older.tops.identity(place)?, place)));
-            places.collect::<HashMap<_, _>>()
-        });
         let mut next = 0;
         let place = |place| {
             let identity = self.tops.identity(place)?;
             let before = match older.tops.identity(next) == Some(identity) {
                 true => Some(next),
-                false => all.get(&identity).copied(),
+                false => {
+                    let name = self.tops.pieces[self.tops.order[place] as usize].name(0);
+                    let namesake = older.top_place(name).ok();
+                    namesake.filter(|place| older.tops.identity(*place) == Some(identity))
+                }
             };
             next = before.unwrap_or(next) + 1;
             before

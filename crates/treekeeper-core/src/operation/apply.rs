@@ -103,9 +103,9 @@ impl Operation {
 
     /// Returns what the plan deletes in top-level znodes that no sync has managed so far.
     fn not_taken_over(&self, plan: &Plan) -> Option<Unnamed> {
-        let Goal::Sync = self.goal else {
+        if !matches!(self.goal, Goal::Sync) || plan.losses.is_empty() {
             return None;
-        };
+        }
         let state = self.cluster.state.state();
         let managed = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         let taken_over = self.options.take_over.iter();

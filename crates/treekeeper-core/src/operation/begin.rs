@@ -61,6 +61,11 @@ impl Operation {
         self
     }
 
+    /// Returns whether it takes the lock unless it ends before.
+    pub fn takes_lock(&self) -> bool {
+        self.options.mode == Mode::Apply
+    }
+
     /// Returns what the next operation may know, if this one was given a memory.
     pub fn take_memory(&mut self) -> Option<Memory> {
         self.memory.take()

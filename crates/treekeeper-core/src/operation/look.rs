@@ -83,9 +83,15 @@ impl Operation {
         let Some(desired) = &self.files.desired else {
             return BTreeSet::new();
         };
+        // Both are sorted, and nearly always the same.
+        let mut defined = desired.roots.keys().peekable();
         state
             .roots
             .union(&state.orphans)
+            .filter(|root| {
+                while defined.next_if(|other| other.as_ref() < root.as_str()).is_some() {}
+                defined.next_if(|other| other.as_ref() == root.as_str()).is_none()
+            })
             .filter(|root| !desired.defines(root))
             .map(|root| root.as_str().into())
             .collect()
@@ -144,8 +150,8 @@ impl Operation {
     /// the parser had refused it.
     pub(super) fn defines_hosts(&self) -> Option<Failure> {
         let hosts = &self.cluster.hosts_path;
-        let mut roots = self.desired().roots.keys();
-        let defines = roots.any(|root| ZnodePath::root().join(root).is_within(hosts.path()));
+        let mut roots = self.desired().roots_near(hosts.path());
+        let defines = roots.any(|(root, _)| ZnodePath::root().join(root).is_within(hosts.path()));
         defines.then(|| self.is_for_hosts())
     }
 
@@ -177,7 +183,10 @@ impl Operation {
                 } else {
                     BTreeSet::new()
                 };
-                let deployed_roots = self.possible_orphans();
+                let deployed_roots = match self.options.within {
+                    Some(_) => BTreeSet::new(),
+                    None => self.possible_orphans(),
+                };
                 let diff_options = DiffOptions {
                     deployed_roots,
                     prune,
@@ -211,11 +220,10 @@ impl Operation {
         }
         self.said.files = true;
         let dry_run = self.options.mode == Mode::DryRun;
-        let names = &self.files.names;
-        self.said.events.extend(names.iter().map(|name| Event::Importing {
-            file: printable(name).into_owned(),
-            dry_run,
-        }));
+        let files = Arc::clone(&self.files.names);
+        self.said
+            .events
+            .extend((!files.is_empty()).then_some(Event::Importing { files, dry_run }));
     }
 
     /// Returns the managed roots of the commit, for the state; `before` has them nearly always.

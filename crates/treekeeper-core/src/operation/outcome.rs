@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
 use crate::gate::Blocker;
-use crate::model::{ClusterVersion, Revision, Zxid};
+use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::saved::Base;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
 use crate::treefile::Diagnostic;
@@ -21,10 +21,9 @@ pub enum Event {
     ZkVersion(ClusterVersion),
     /// The tree will be changed.
     Resyncing,
-    /// A file's part of the plan is ready.
+    /// The plan of these files is ready: a line for each.
     Importing {
-        /// Safe to print.
-        file: String,
+        files: Arc<[String]>,
         dry_run: bool,
     },
     /// A host lags.
@@ -57,9 +56,14 @@ impl fmt::Display for Event {
             Event::VcsVersion(revision) => write!(formatter, "VCS Version: {revision}"),
             Event::ZkVersion(version) => write!(formatter, "ZK Version: {version}"),
             Event::Resyncing => formatter.write_str("Version mismatch detected, resyncing"),
-            Event::Importing { file, dry_run: false } => write!(formatter, "Importing {file}"),
-            Event::Importing { file, dry_run: true } => {
-                write!(formatter, "Importing {file} (dry run, no action taken)")
+            Event::Importing { files, dry_run } => {
+                let end = if *dry_run {
+                    " (dry run, no action taken)"
+                } else {
+                    ""
+                };
+                let line = |file: &String| format!("Importing {}{end}", printable(file));
+                formatter.write_str(&files.iter().map(line).collect::<Vec<_>>().join("\n"))
             }
             Event::NotConverged(blocker) => {
                 write!(

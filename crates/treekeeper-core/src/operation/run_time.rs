@@ -1,8 +1,10 @@
 //! Top-level znodes where known systems keep what they need to run: no tree file takes one over by accident.
 
+use std::collections::BTreeMap;
+
 use super::{Failure, Operation};
 use crate::code::Code;
-use crate::model::{RootScope, ZnodePath, printable, run_time_root};
+use crate::model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
 
 impl Operation {
     /// Returns why a tree file may not own such a znode; where an earlier commit did already, that is only warned of.
@@ -10,11 +12,9 @@ impl Operation {
     /// Mounts say for themselves whether it is meant.
     pub(super) fn owns_run_time_data(&mut self) -> Option<Failure> {
         let desired = self.files.desired.clone()?;
-        let owned = desired
-            .roots
-            .iter()
-            .filter(|(_, scope)| **scope == RootScope::Trim);
-        for (root, _) in owned {
+        let near = RUN_TIME_ROOTS.iter().flat_map(|known| desired.roots_near(known));
+        let owned: BTreeMap<_, _> = near.filter(|(_, scope)| *scope == RootScope::Trim).collect();
+        for root in owned.into_keys() {
             let path = ZnodePath::root().join(root);
             let Some(data) = run_time_root(&path, true) else {
                 continue;
@@ -26,7 +26,7 @@ impl Operation {
             }
             let shown = printable(path.as_str());
             let state = self.cluster.state.state();
-            if state.is_some_and(|state| state.roots.contains(&**root)) {
+            if state.is_some_and(|state| state.roots.contains(root)) {
                 let warning = format!("a tree file owns {shown}, but running systems write to {data}");
                 if !self.receipt.warnings.contains(&warning) {
                     self.receipt.warnings.push(warning);

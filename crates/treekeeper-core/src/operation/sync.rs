@@ -192,13 +192,13 @@ impl Operation {
     }
 
     /// Returns what is likely to be observed, for operations that take no lock: a plan that is applied is
-    /// made from what was read while the lock was held.
+    /// made from what was read while the lock was held. Nothing where the tree is remembered.
     pub(super) fn prefetch_scope(&self) -> Scope {
         let state = self
             .cluster
             .state
             .state()
-            .filter(|_| self.options.mode != Mode::Apply);
+            .filter(|_| !self.takes_lock() && self.memory.is_none());
         let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         Scope::of_roots(roots.map(String::as_str))
     }
@@ -271,9 +271,11 @@ impl Operation {
     fn refuse_when_blocked(&mut self) -> Option<Request> {
         self.grant_again();
         let mut blockers = self.judge();
-        let orphans = self.possible_orphans().len();
-        if self.options.policy.grants.prune_roots && self.files.names.is_empty() && orphans > 0 {
-            blockers.push(Blocker::NoFiles { roots: orphans });
+        if self.options.policy.grants.prune_roots
+            && self.files.names.is_empty()
+            && let roots @ 1.. = self.possible_orphans().len()
+        {
+            blockers.push(Blocker::NoFiles { roots });
         }
         if self.stays_at().is_some() && !self.looks_anyway() {
             // Hosts that have not reached the version are not held up: it stays what it is.

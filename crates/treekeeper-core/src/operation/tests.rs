@@ -115,12 +115,10 @@ impl World {
         let mut answer = Answer::Done;
         for _ in 0..200 {
             let request = operation.next(answer, Timestamp::UNIX_EPOCH);
-            self.events.extend(
-                operation
-                    .take_events()
-                    .iter()
-                    .map(|event| format!("{} {event}", event.level())),
-            );
+            for event in operation.take_events() {
+                let line = |line| format!("{} {line}", event.level());
+                self.events.extend(event.to_string().lines().map(line));
+            }
             let name = name(&request);
             if let Request::Done(receipt) = request {
                 self.asked.push(end(&receipt));

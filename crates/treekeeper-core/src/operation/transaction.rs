@@ -4,6 +4,7 @@
 //! every candidate of the lock, and carries the data version of `/hosts` that the plan was made against.
 
 use crate::code::Code;
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -194,7 +195,7 @@ impl Operation {
         let mut state = read.clone();
         // A pruned root whose ephemeral nodes keep it alive is an orphan still.
         let spared = plan.spared.iter().flat_map(|spared| spared.path.prefixes());
-        let pruned = self.possible_orphans();
+        let pruned = LazyCell::new(|| self.possible_orphans());
         let spared = spared.filter(|root| pruned.contains(*root)).map(str::to_owned);
         let kept = plan
             .orphans
@@ -288,11 +289,15 @@ impl Operation {
         let Some(desired) = &self.files.desired else {
             return Vec::new();
         };
-        let kept = |root: &&String| {
-            let scope = desired.roots.get(root.as_str());
-            scope.is_some_and(|scope| *scope != RootScope::Trim)
-        };
-        read.roots.union(&read.orphans).filter(kept).cloned().collect()
+        let kept = desired
+            .roots
+            .iter()
+            .filter(|(_, scope)| **scope != RootScope::Trim);
+        let was_managed = |root: &&str| read.roots.contains(*root) || read.orphans.contains(*root);
+        kept.map(|(root, _)| &**root)
+            .filter(was_managed)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Returns the globs that the commit and the configuration protect.

@@ -325,7 +325,7 @@ impl Differ<'_> {
 
     fn is_same(&self, desired: NodeId, live: NodeId) -> bool {
         let live = self.live.content(live);
-        *self.desired.tree.content(desired).data == *live.data && !live.is_unread()
+        self.desired.tree.content(desired).data == live.data && !live.is_unread()
     }
 
     fn are_leaves(&self, desired: NodeId, live: NodeId) -> bool {

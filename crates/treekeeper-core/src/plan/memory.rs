@@ -49,6 +49,11 @@ impl Memory {
         compared.flatten().count()
     }
 
+    /// Forgets the live tree: the next plan compares everything.
+    pub fn forget_live(&mut self) {
+        self.compared = None;
+    }
+
     /// Returns the digest of a tree, as [`super::tree_digest`] does, and hashes only what it has not seen.
     pub fn tree_digest(&mut self, desired: &DesiredTree) -> String {
         let tree = &desired.tree;

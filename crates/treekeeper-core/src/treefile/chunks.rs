@@ -107,18 +107,18 @@ pub fn chunks(bytes: &[u8], chunk_bytes: usize) -> Vec<Range<usize>> {
     }
 }
 
-/// Parses a chunk of a `.zk` file (see [`chunks()`]); returns the tree and how many of `steps` it took, or
-/// `None` if anything is wrong with it.
+/// Parses a chunk of a `.zk` file (see [`chunks()`]) in up to `steps` steps; `None` if anything is wrong with it.
 ///
 /// Does not check whether the properties of each node can be stored, nor what only the complete file can
 /// show.
-pub fn parse_chunk(bytes: &[u8], limits: &ParseLimits, steps: usize) -> Option<(FileTree, usize)> {
+pub fn parse_chunk(bytes: &[u8], limits: &ParseLimits, steps: usize) -> Option<FileTree> {
     let (source, limits) = unreported(limits);
     // Which files its values name is known when the complete file is read.
     let nodes = FileNodes::new(&FileValues::Unread, "");
     let (FileNodes { nodes, .. }, report, steps_left) = parser::read(&source, bytes, &limits, steps, nodes);
     let is_good = report.is_empty();
-    is_good.then_some((FileTree { source, nodes }, steps - steps_left))
+    let steps = steps - steps_left;
+    is_good.then_some(FileTree { source, nodes, steps })
 }
 
 /// Returns a source and limits for chunks: errors are counted but not reported.

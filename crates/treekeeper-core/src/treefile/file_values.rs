@@ -120,20 +120,22 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
 
 /// Returns the files that values of a tree file name, by their paths from the directory of the tree files on.
 pub fn named_files(file: &SourceFile) -> Vec<String> {
-    let names_any = |text: &[u8]| {
+    named_in_text(&file.name, std::str::from_utf8(&file.bytes).unwrap_or_default())
+}
+
+/// Returns the same for some statements of the tree file with this name.
+pub(crate) fn named_in_text(file: &str, text: &str) -> Vec<String> {
+    let names_any = |text: &str| {
         [&b"@\""[..], b"@'"]
             .iter()
-            .any(|sign| memchr::memmem::find(text, sign).is_some())
+            .any(|sign| memchr::memmem::find(text.as_bytes(), sign).is_some())
     };
-    let Some(text) = std::str::from_utf8(&file.bytes)
-        .ok()
-        .filter(|_| names_any(&file.bytes))
-    else {
+    if !names_any(text) {
         return Vec::new();
-    };
-    let lines = statements(text).filter(|(_, line)| names_any(line.as_bytes()));
+    }
+    let lines = statements(text).filter(|(_, line)| names_any(line));
     let paths = lines.filter_map(|(_, line)| named_in(line));
-    paths.map(|path| below(directory_of(&file.name), &path)).collect()
+    paths.map(|path| below(directory_of(file), &path)).collect()
 }
 
 /// Returns the file that the value of a line names, relative to its tree file.

@@ -37,10 +37,11 @@ pub fn parse_with(
 ) -> (FileTree, Vec<Diagnostic>) {
     let steps = file_steps(source.bytes.len());
     let nodes = FileNodes::new(files, directory_of(&source.name));
-    let (FileNodes { nodes, .. }, mut report, _) = read(&source, &source.bytes, limits, steps, nodes);
+    let (FileNodes { nodes, .. }, mut report, left) = read(&source, &source.bytes, limits, steps, nodes);
     stored::check(&nodes, limits, &mut report);
     let diagnostics = report.finish();
-    (FileTree { source, nodes }, diagnostics)
+    let steps = steps - left;
+    (FileTree { source, nodes, steps }, diagnostics)
 }
 
 /// Returns how many steps the expressions of a file of `bytes` bytes may take.

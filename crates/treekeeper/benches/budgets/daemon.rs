@@ -19,7 +19,7 @@ const ZNODES: usize = 10_000;
 const PUSHES: usize = 100;
 const DRIFTS: usize = 15;
 /// Between two pushes or edits: each is the first after a silence, and none waits for the allowance of work.
-const PACE: Duration = Duration::from_millis(2_500);
+pub const PACE: Duration = Duration::from_millis(2_500);
 const LOOK: Duration = Duration::from_millis(5);
 const PATIENCE: Duration = Duration::from_secs(60);
 const SECRET: &str = "correct horse battery staple";
@@ -35,7 +35,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
 
 /// A daemon on a synced tree.
 pub struct Daemon {
-    program: Program,
+    pub program: Program,
     pub session: OtherClient,
     process: Foreground,
     pub address: String,
@@ -61,7 +61,8 @@ impl Daemon {
         daemon
     }
 
-    fn on(program: Program, connect: &str, arguments: &[&str]) -> Daemon {
+    /// Starts a daemon on any cluster.
+    pub fn on(program: Program, connect: &str, arguments: &[&str]) -> Daemon {
         let secret = program.treekeeper().file("hook-secret", SECRET);
         let config = format!(
             "zookeeper = {connect:?}\n[webhook]\nsecret = {{ file = {:?} }}\n",
@@ -96,7 +97,8 @@ impl Daemon {
         self.request("GET /api/v1/status HTTP/1.1", "")
     }
 
-    fn push(&self) {
+    /// Sends the webhook of a push.
+    pub fn push(&self) {
         let head = format!("POST /hooks/git HTTP/1.1\r\nX-Gitlab-Token: {SECRET}");
         let answer = self.request(&head, "{}");
         assert!(answer.contains(" 202 "), "{answer}");
@@ -118,10 +120,31 @@ impl Daemon {
         begin.elapsed().as_secs_f64()
     }
 
-    pub fn end(self, znodes: usize) {
+    /// Adds the line of its resident memory.
+    pub fn add_memory(&self, when: &str, znodes: usize, report: &mut Report) {
+        let id = self.process.id();
+        let status = fs::read_to_string(format!("/proc/{id}/status")).expect("the daemon runs");
+        let resident = process::status_bytes(&status, "VmRSS:").expect("a size") as f64;
+        let bound = (60 << 20) as f64 + 350.0 * znodes as f64;
+        report.add(
+            &format!("serve: memory with {znodes} znodes {when}, of 60 MiB and 350 bytes each"),
+            format!("{:.0} MB", resident / 1e6),
+            format!("{:.0} MB", bound / 1e6),
+            resident / bound,
+            Budget::AtMost(1.0),
+        );
+    }
+
+    /// Ends the daemon, and leaves the tree.
+    pub fn stop(self) -> Program {
         self.process.signal("-TERM");
         assert_eq!(self.process.finish().0, 0);
-        self.program.empty_again(znodes);
+        self.program
+    }
+
+    /// Ends the daemon, and deletes the tree.
+    pub fn end(self, znodes: usize) {
+        self.stop().empty_again(znodes);
     }
 }
 
@@ -193,15 +216,6 @@ fn rest(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         share,
         Budget::AtMost(1.0),
     );
-    let status = fs::read_to_string(format!("/proc/{id}/status")).expect("the daemon runs");
-    let resident = process::status_bytes(&status, "VmRSS:").expect("a size") as f64;
-    let bound = (60 << 20) as f64 + 350.0 * znodes as f64;
-    report.add(
-        &format!("serve: memory with {znodes} znodes, of 60 MiB and 350 bytes each"),
-        format!("{:.0} MB", resident / 1e6),
-        format!("{:.0} MB", bound / 1e6),
-        resident / bound,
-        Budget::AtMost(1.0),
-    );
+    daemon.add_memory("at rest", znodes, report);
     daemon.end(znodes);
 }

@@ -15,7 +15,7 @@ use crate::{Options, SEED, language, process, server};
 /// The factor that a sync of ten times the tree may take.
 const TENFOLD_MAX: f64 = 12.0;
 /// The memory that a sync of a million znodes may use.
-const MILLION_BYTES_MAX: f64 = (1 << 30) as f64;
+const MILLION_BYTES_MAX: f64 = 450e6;
 /// Below this many znodes, fixed costs dominate.
 const BUDGET_FROM: usize = 10_000;
 
@@ -89,7 +89,7 @@ impl Size {
         let bound = (2 * self.source.bytes.len() + 600 * self.znodes) as f64;
         let in_all = format!("2 x text + 600 bytes a znode: {:.0} MB", bound / 1e6);
         for (work, peak) in [("first", self.first_peak), ("1 % changed", changed)] {
-            for (baseline, bound) in [(in_all.as_str(), bound), ("1 GiB", MILLION_BYTES_MAX)] {
+            for (baseline, bound) in [(in_all.as_str(), bound), ("450 MB", MILLION_BYTES_MAX)] {
                 report.add(
                     &format!("peak memory of a sync of {} znodes, {work}", self.znodes),
                     format!("{:.0} MB", peak as f64 / 1e6),

@@ -1,12 +1,9 @@
 //! What a change costs where the tree is known: the daemon's own sync, from the end of the fetch until a client that
 //! watches `/hosts` hears of it, by the size of the tree.
 //!
-//! A tree is files of up to 1,000 znodes, each with a top-level znode of its own. Beside it stands the same transaction
-//! with its lock, on a bare socket and after a fetch as well, since a server waits for a disk that git has just written
-//! to; and a sync that remembers nothing.
+//! Beside it is the same transaction with its lock, on a bare socket and after a fetch as well, since a server waits for a
+//! disk that git has just written to. The daemon as a process is measured in `following`.
 
-use std::fmt::Write as _;
-use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -30,22 +27,22 @@ use treekeeper_testkit::repository::Repository;
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::plot::Series;
+use crate::process;
+use crate::program::Program;
 use crate::raw::{self, Raw};
-use crate::server::runtime;
+use crate::server::{READ_OPERATIONS, READS_IN_FLIGHT, add_read, runtime};
+use crate::shape::{Files, GROUP_ZNODES, Shape, paths};
 use crate::support::other_client::OtherClient;
 
-const FILE_ZNODES: usize = 1_000;
 const QUEUE: &str = "/ZktoolsLocks/,hosts";
 /// About as long as a sync takes from the end of the fetch until it asks for the lock: a server that was idle for that long
 /// answers later.
-const BEFORE_LOCK: Duration = Duration::from_millis(4);
+const BEFORE_LOCK: Duration = Duration::from_millis(2);
 
-/// Measures one changed znode in trees of a hundredth to ten times the znodes, and 1,000 in the middle; returns the curves
-/// of both ways to sync.
-pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) -> Vec<Series> {
-    let sizes = [options.znodes / 100, options.znodes, options.znodes * 10];
-    let (mut curve, mut fresh_curve) = (Vec::new(), Vec::new());
-    for znodes in sizes.map(|znodes| znodes.max(FILE_ZNODES)) {
+/// Measures changes in trees of a hundredth to ten times the znodes, and returns the curve of one changed znode.
+pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) -> Series {
+    let mut curve = Vec::new();
+    for znodes in sizes(options) {
         let mut scene = Scene::new(znodes, zookeeper);
         let (one, raw) = scene.syncs(options.runs, 1);
         report.add(
@@ -64,12 +61,11 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) ->
                 many.median() / raw.median(),
                 Budget::AtMost(1.5),
             );
+            scene.scans(options.runs, report);
         }
-        scene.drift(options.runs, report);
-        scene.forget();
-        let fresh = Samples::new((0..3).map(|_| scene.fresh_sync()).collect());
         curve.push((znodes, one.median()));
-        fresh_curve.push((znodes, fresh.median()));
+        scene.runtime.block_on(scene.link.close());
+        scene.program.empty_again(znodes);
     }
     let (least, greatest) = (curve[0], curve[curve.len() - 1]);
     report.add(
@@ -79,23 +75,27 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) ->
         greatest.1 / least.1,
         Budget::AtMost(5.0),
     );
-    let series = |name: &str, points| Series {
-        name: name.to_owned(),
-        points,
-    };
-    vec![series("serve", curve), series("one-shot", fresh_curve)]
+    Series {
+        name: "serve, after the fetch".to_owned(),
+        points: curve,
+    }
+}
+
+/// Returns the sizes of the trees.
+pub fn sizes(options: &Options) -> [usize; 3] {
+    [options.znodes / 100, options.znodes, options.znodes * 10]
+        .map(|znodes| znodes.next_multiple_of(GROUP_ZNODES).max(GROUP_ZNODES))
 }
 
 /// A repository and a cluster that is synced from it on one session.
 struct Scene {
-    repository: Repository,
+    program: Program,
+    files: Files,
     znodes: usize,
-    /// How often the files were changed.
-    changes: usize,
     syncer: Syncer,
     source: Source,
     runtime: Runtime,
-    link: Option<Link>,
+    link: Link,
     session: OtherClient,
     address: String,
     chroot: String,
@@ -113,63 +113,35 @@ impl Scene {
         let settings = settings.expect("settings");
         let connection = settings.connection().expect("a connection");
         let (address, chroot) = connect.split_once('/').expect("a chroot");
+        let syncer = settings.syncer(connection, None, "a-bench".to_owned());
+        let (syncer, runtime) = (syncer.expect("a syncer"), runtime());
+        let link = runtime.block_on(Link::open(syncer.access()));
         let mut scene = Scene {
+            files: Files::commit(&repository, Shape::SmallFiles, znodes),
+            program: Program::of(repository, &connect),
             znodes,
-            changes: 0,
-            syncer: settings
-                .syncer(connection, None, "a-bench".to_owned())
-                .expect("a syncer"),
-            source: settings.repository().expect("a repository"),
-            runtime: runtime(),
-            link: None,
+            syncer,
+            source: settings.repository().expect("a repository").remembering(),
+            runtime,
+            link: link.expect("a session").remembering(),
             session: OtherClient::connect(&connect),
             address: address.to_owned(),
             chroot: format!("/{chroot}"),
-            repository,
         };
-        for file in 0..znodes.div_ceil(FILE_ZNODES) {
-            scene.write(file, 0, 0);
-        }
-        scene.forget();
-        scene.sync();
+        process::run(&mut scene.program.command(&["sync"]));
+        scene.look();
         scene
     }
 
-    /// Writes a file in which the first `changed` znodes have another value.
-    fn write(&self, file: usize, changed: usize, value: usize) {
-        let mut text = format!("/t{file}\n");
-        for znode in 0..FILE_ZNODES.min(self.znodes) - 1 {
-            let value = if znode < changed { value } else { 0 };
-            let _ = writeln!(
-                text,
-                "  /n{znode:04}\n    host = 'web-{znode}.example.com:8080'\n    weight = {value}\n    \
-                 tags = ['a', 'b']\n    enabled = True"
-            );
-        }
-        fs::write(self.repository.path().join(format!("t{file}.zk")), text).expect("a file");
-    }
-
-    /// Opens a session that knows nothing yet.
-    fn forget(&mut self) {
-        if let Some(link) = self.link.take() {
-            self.runtime.block_on(link.close());
-        }
-        let link = self.runtime.block_on(Link::open(self.syncer.access()));
-        self.link = Some(link.expect("a session").remembering());
-    }
-
-    /// Commits what was written, and fetches it.
-    fn fetch(&mut self) -> String {
-        self.repository.git(&["add", "."]);
-        let revision = self.repository.commit_index("A change");
+    fn fetch(&self) {
         let fetched = self.source.source(None).fetch(&KnownCommits::default());
         fetched.expect("the commit is fetched");
-        revision
     }
 
-    /// Commits what was written, fetches it, and returns the seconds until its sync is seen.
-    fn sync(&mut self) -> f64 {
-        let revision = self.fetch();
+    /// Commits a change, fetches it, and returns the seconds until its sync is seen.
+    fn sync(&mut self, changed: usize) -> f64 {
+        let revision = self.files.change(self.program.repository(), changed);
+        self.fetch();
         let request = SyncRequest {
             revision: Some(revision),
             ..SyncRequest::default()
@@ -177,22 +149,17 @@ impl Scene {
         let mut job = sync(&self.syncer, &self.source, &request, Mode::Apply);
         job.repository = job.repository.map(RepositorySource::mirror_first);
         let hosts = format!("{}/hosts", self.chroot);
-        let watch = self
-            .session
-            .exists("/hosts")
-            .then(|| Raw::connect(&self.address).watch(&hosts));
+        let watch = Raw::connect(&self.address).watch(&hosts);
         let begin = Instant::now();
         let (_, receipt) = self.timed(job);
         assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
-        let seen = watch.map(|watch| watch.join().expect("the version has changed"));
-        seen.unwrap_or_else(Instant::now)
-            .duration_since(begin)
-            .as_secs_f64()
+        assert_eq!(receipt.plan.map(|plan| plan.changes.len()), Some(changed));
+        (watch.join().expect("the version has changed") - begin).as_secs_f64()
     }
 
     /// Looks at what was written since, as the daemon does whenever it hears of something.
     fn look(&mut self) -> (f64, Receipt) {
-        let session = self.link.as_ref().expect("a session").session();
+        let session = self.link.session();
         let deployed = treekeeper::app::status::deployed(session);
         let deployed: Compared = self.runtime.block_on(deployed).expect("a deployed commit");
         self.timed(drift(&self.syncer, &self.source, &deployed, None))
@@ -200,7 +167,7 @@ impl Scene {
 
     fn timed(&mut self, job: treekeeper::engine::Job) -> (f64, Receipt) {
         let (updates, _) = updates();
-        let (link, cancel) = (self.link.as_mut().expect("a session"), CancellationToken::new());
+        let (link, cancel) = (&mut self.link, CancellationToken::new());
         timed(|| self.runtime.block_on(drive(job, link, &updates, &cancel)))
     }
 
@@ -210,12 +177,8 @@ impl Scene {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         // The first one finds nothing known of plans.
         for run in 0..=runs {
-            self.changes += 1;
-            let file = self.changes * 7 % self.znodes.div_ceil(FILE_ZNODES);
-            self.write(file, changed, self.changes);
-            let took = self.sync();
-            let note = self.repository.path().join("README");
-            fs::write(note, self.changes.to_string()).expect("a file");
+            let took = self.sync(changed);
+            self.program.repository().commit_index("No change");
             self.fetch();
             let raw = self.raw(changed);
             self.look();
@@ -227,21 +190,11 @@ impl Scene {
         (Samples::new(ours), Samples::new(bare))
     }
 
-    /// Returns the seconds of a sync of one znode on a session that knows nothing.
-    fn fresh_sync(&mut self) -> f64 {
-        self.forget();
-        self.changes += 1;
-        self.write(0, 1, self.changes);
-        self.sync()
-    }
-
     /// Returns the seconds of a lock, the reads of as many znodes if they are several, and a transaction, as frames.
     fn raw(&self, changed: usize) -> f64 {
         let mut raw = Raw::connect(&self.address);
         let path = |name: &str| format!("{}{name}", self.chroot);
-        let znodes: Vec<String> = (0..changed.min(FILE_ZNODES - 1))
-            .map(|znode| path(&format!("/t0/n{znode:04}")))
-            .collect();
+        let znodes: Vec<String> = paths(0).take(changed).map(|znode| path(&znode)).collect();
         let (queue, lock) = (path(QUEUE), format!("{}/bench", path(QUEUE)));
         let candidate = Request::Create(Create {
             path: lock.clone(),
@@ -267,8 +220,9 @@ impl Scene {
             })
         };
         // Each gets what it has: nothing differs from the files afterwards.
-        let own: Vec<_> = (0..znodes.len())
-            .map(|znode| self.session.get(&format!("/t0/n{znode:04}")))
+        let own: Vec<_> = paths(0)
+            .take(changed)
+            .map(|znode| self.session.get(&znode))
             .collect();
         let (hosts, state) = (self.session.get("/hosts"), self.session.get("/treekeeper/state"));
         let entry = path("/treekeeper/history/bench");
@@ -302,31 +256,32 @@ impl Scene {
         timed(|| raw.exchange(&frames, 1)).0
     }
 
-    /// Measures how long it takes to see what somebody has written.
-    fn drift(&mut self, runs: usize, report: &mut Report) {
-        let (mut looks, mut reads) = (Vec::new(), Vec::new());
-        let own = self.session.get("/t0/n0001");
-        for run in 0..=runs {
-            self.session
-                .set("/t0/n0001", format!("{{\"by\":{run}}}").as_bytes());
-            let (seconds, receipt) = self.look();
-            let changes = receipt.plan.map(|plan| plan.changes.len());
-            assert_eq!(changes, Some(1), "{:?}", receipt.outcome);
-            let (read, _) = timed(|| self.session.get("/t0/n0001"));
-            // The first one reads the commit.
-            if run > 0 {
-                looks.push(seconds);
-                reads.push(read);
-            }
+    /// Measures a new session's first comparison, with its watches, alternating with frames that read the same.
+    fn scans(&mut self, runs: usize, report: &mut Report) {
+        let mut reads = Vec::new();
+        for group in 0..self.znodes / GROUP_ZNODES {
+            reads.push(Reads::Children(format!("{}/t{group}", self.chroot)));
+            reads.extend(paths(group).map(|path| Reads::Data(format!("{}{path}", self.chroot))));
         }
-        self.session.set("/t0/n0001", &own);
-        let (looks, reads) = (Samples::new(looks), Samples::new(reads));
-        report.add(
-            &format!("serve: an edit by hand is compared, {} znodes", self.znodes),
-            looks.ms(),
-            format!("read of a znode: {}", reads.ms()),
-            looks.median() / reads.median(),
-            Budget::None,
+        let frames: Vec<_> = reads.chunks(READ_OPERATIONS).map(raw::multi_read).collect();
+        let turn = |_| {
+            let new = self.runtime.block_on(Link::open(self.syncer.access()));
+            let old = std::mem::replace(&mut self.link, new.expect("a session").remembering());
+            self.runtime.block_on(old.close());
+            let mut raw = Raw::connect(&self.address);
+            let (bare, ()) = timed(|| raw.exchange(&frames, READS_IN_FLIGHT));
+            let (ours, receipt) = self.look();
+            assert_eq!(receipt.plan.map(|plan| plan.unchanged), Some(self.znodes));
+            (ours, bare)
+        };
+        let (ours, bare) = (0..runs).map(turn).unzip();
+        let kind = "serve: first scan, to watch, compare and ";
+        add_read(
+            kind,
+            self.znodes,
+            &Samples::new(ours),
+            &Samples::new(bare),
+            report,
         );
     }
 }

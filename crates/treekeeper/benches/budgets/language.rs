@@ -1,7 +1,9 @@
-//! How fast tree files become the desired tree, on one core.
+//! How fast tree files become the desired tree, on one core and on all.
 
 use std::sync::Arc;
 
+use treekeeper::engine::ChunkReader;
+use treekeeper::git::FileSink;
 use treekeeper_core::layer::{self, Rules};
 use treekeeper_core::model::DesiredTree;
 use treekeeper_core::treefile::SourceFile;
@@ -27,6 +29,13 @@ pub fn desired(source: &Arc<SourceFile>) -> DesiredTree {
         diagnostics[0]
     );
     desired.expect("the generated tree is good")
+}
+
+fn on_all_cores(source: &SourceFile) -> DesiredTree {
+    let mut reader = ChunkReader::new(Arc::default(), Arc::default(), Arc::default());
+    reader.begin(&[(&source.name, source.bytes.len())]);
+    reader.take(0, &source.bytes);
+    reader.finish().expect("the generated tree is good").desired
 }
 
 /// Measures the rate at the size of the run, and how time grows around it.
@@ -58,11 +67,20 @@ pub fn measure(options: &Options, report: &mut Report) {
         rate / 100.0,
         Budget::AtLeast(1.0),
     );
+    let runs = (0..options.often().runs).map(|_| timed(|| on_all_cores(&sources[1])).0);
+    let parallel = Samples::new(runs.collect());
+    report.add(
+        "the same on all cores, as a sync does it",
+        parallel.ms(),
+        "100 MB/s".to_owned(),
+        megabytes / parallel.median() / 100.0,
+        Budget::AtLeast(3.0),
+    );
     for pair in times.windows(2) {
         let ((fewer, _, before), (more, _, after)) = (&pair[0], &pair[1]);
         let doublings = (*more as f64 / *fewer as f64).log2();
         report.add(
-            &format!("the same, {fewer} to {more} znodes, time per doubling"),
+            &format!("the same on one core, {fewer} to {more} znodes, time per doubling"),
             after.ms(),
             before.ms(),
             (after.median() / before.median()).powf(1.0 / doublings),

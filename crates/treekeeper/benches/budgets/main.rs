@@ -16,6 +16,7 @@ mod delay;
 mod far;
 mod files;
 // Made for tests, which use all of it.
+mod following;
 #[allow(dead_code)]
 #[path = "../../tests/command_line/foreground.rs"]
 mod foreground;
@@ -30,6 +31,7 @@ mod process;
 mod program;
 mod raw;
 mod server;
+mod shape;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 mod tree_text;
@@ -113,7 +115,7 @@ fn main() -> ExitCode {
         options.znodes, options.runs
     );
     let mut report = Report::default();
-    let series = measure_all(&options, &mut report);
+    measure_all(&options, &mut report);
     println!("\n{report}");
     let after = process::machine();
     println!("after the run: {after}");
@@ -122,12 +124,6 @@ fn main() -> ExitCode {
             "znodes": options.znodes, "runs": options.runs, "before": before, "after": after,
         });
         write(file, &format!("{:#}\n", report.json(about)));
-    }
-    if let Some(file) = options.svg.as_ref().filter(|_| !series.is_empty()) {
-        write(
-            file,
-            &plot::svg("Time by the size of the tree (medians)", &series),
-        );
     }
     match report.missed() {
         0 => println!("all budgets are met"),
@@ -145,8 +141,16 @@ fn write(file: &str, text: &str) {
     std::fs::write(&file, text).unwrap_or_else(|error| panic!("cannot write {}: {error}", file.display()));
 }
 
-/// Measures all requested parts, and returns the curves of growth.
-fn measure_all(options: &Options, report: &mut Report) -> Vec<Series> {
+/// Writes a plot, if plots are wanted; `suffix` goes before the extension of the file.
+fn draw(options: &Options, suffix: &str, title: &str, series: &[Series]) {
+    if let Some(file) = &options.svg {
+        let file = format!("{}{suffix}.svg", file.trim_end_matches(".svg"));
+        write(&file, &plot::svg(title, series));
+    }
+}
+
+/// Measures all requested parts.
+fn measure_all(options: &Options, report: &mut Report) {
     let is_wanted = |part: &str| {
         let wanted = options.parts.is_empty() || options.parts.iter().any(|name| name == part);
         if wanted {
@@ -174,9 +178,9 @@ fn measure_all(options: &Options, report: &mut Report) -> Vec<Series> {
         let program = Program::new(options.znodes, &zookeeper.chroot());
         program.kinds(&zookeeper, options, report);
     }
-    let mut series = Vec::new();
     if is_wanted("growth") {
-        series = growth::measure(options, &zookeeper, report);
+        let series = growth::measure(options, &zookeeper, report);
+        draw(options, "", "Time by the size of the tree (medians)", &series);
     }
     if is_wanted("files") {
         files::measure(options, &zookeeper, report);
@@ -188,7 +192,10 @@ fn measure_all(options: &Options, report: &mut Report) -> Vec<Series> {
         daemon::measure(options, &zookeeper, report);
     }
     if is_wanted("incremental") {
-        series.extend(incremental::measure(&options.often(), &zookeeper, report));
+        let fetched = incremental::measure(&options.often(), &zookeeper, report);
+        let [sync, serve] = following::measure(&options.often(), &zookeeper, report);
+        let title = "One znode changed: from commit to applied (medians)";
+        draw(options, "-incremental", title, &[sync, serve, fetched]);
     }
     if is_wanted("dashboard") {
         dashboard::measure(options, &zookeeper, report);
@@ -200,7 +207,6 @@ fn measure_all(options: &Options, report: &mut Report) -> Vec<Series> {
     if is_wanted("ensemble") {
         far::ensemble(options, &server_properties(), report);
     }
-    series
 }
 
 /// Measures reading, and complete runs of the program.

@@ -107,7 +107,7 @@ impl Program {
             syncs.ms(),
             against_read(&reads, "fetch", &fetches),
             (net - 0.1) / reads.median(),
-            Budget::AtMost(2.5),
+            Budget::AtMost(1.1),
         );
         net
     }

@@ -18,13 +18,13 @@ use crate::raw::{self, Fence, Raw};
 use crate::support::locks::python;
 use crate::support::other_client::OtherClient;
 
-const READ_OPERATIONS: usize = 1_000;
-const READS_IN_FLIGHT: usize = 2;
+pub const READ_OPERATIONS: usize = 1_000;
+pub const READS_IN_FLIGHT: usize = 2;
 const WRITES_IN_FLIGHT: usize = 4;
 /// Paths that the original's pattern is tried on; all of them would take minutes.
 const SEQUENTIAL_SAMPLE: usize = 2_000;
 /// The required share of the speed of pre-encoded frames.
-const READ_MIN: f64 = 0.7;
+const READ_MIN: f64 = 0.8;
 const APPLY_MIN: f64 = 0.7;
 const LOCK: &str = "/lock";
 const STATE: &str = "/state";
@@ -363,6 +363,6 @@ pub fn by_frames(connect: &str, desired: &DesiredTree) -> f64 {
 }
 
 /// Splits `HOST:PORT/chroot`.
-fn split(connect: &str) -> (&str, &str) {
+pub fn split(connect: &str) -> (&str, &str) {
     connect.split_at(connect.find('/').unwrap_or(connect.len()))
 }

@@ -42,10 +42,15 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Plac
         return places;
     }
     let mut source = repository.source(Some(revision.as_str())).for_a_look();
-    let read = source
-        .fetch(&KnownCommits::default())
-        .and_then(|_| source.read(revision));
-    let Ok((files, _)) = read else {
+    let tops = plan
+        .changes
+        .iter()
+        .filter_map(|change| change.path().names().next());
+    let read = source.writers(revision, rules, tops).or_else(|| {
+        source.fetch(&KnownCommits::default()).ok()?;
+        Some(source.read(revision).ok()?.0)
+    });
+    let Some(files) = read else {
         return places;
     };
     let files = files.into_iter().map(Arc::new);

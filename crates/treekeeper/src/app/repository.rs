@@ -1,10 +1,12 @@
 //! The configured repository, from which any commit can be read.
 
+use std::sync::Arc;
+
 use treekeeper_core::model::Revision;
 use treekeeper_core::report::history::{CommitReport, Commits};
 
 use super::memory::Memory;
-use crate::engine::RepositorySource;
+use crate::engine::{KnownTrees, RepositorySource};
 use crate::git::{Described, GitOptions, Halt, ReadLimits, escape, server_path};
 
 /// Where tree files come from.
@@ -12,12 +14,24 @@ use crate::git::{Described, GitOptions, Halt, ReadLimits, escape, server_path};
 pub struct Repository {
     options: GitOptions,
     limits: ReadLimits,
+    /// What it and its clones have read, if that is kept.
+    known: Option<Arc<KnownTrees>>,
 }
 
 impl Repository {
     /// Returns the repository described by `options`.
     pub fn new(options: GitOptions, limits: ReadLimits) -> Repository {
-        Repository { options, limits }
+        Repository {
+            options,
+            limits,
+            known: None,
+        }
+    }
+
+    /// Makes it and its clones read each commit as a change to the one before: for processes that last.
+    pub fn remembering(mut self) -> Repository {
+        self.known.get_or_insert_default();
+        self
     }
 
     /// Returns the same repository with the tree files in `path`.
@@ -54,7 +68,7 @@ impl Repository {
             halt: Halt::default(),
             ..self.options.clone()
         };
-        RepositorySource::new(options, revision, self.limits.clone())
+        RepositorySource::new(options, revision, self.limits.clone()).knowing(self.known.clone())
     }
 
     /// Returns what the mirror knows of these commits; nothing of those that it lacks.

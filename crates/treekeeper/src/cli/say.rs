@@ -46,16 +46,18 @@ pub fn say(text: &str) {
     });
 }
 
-/// Writes a log line.
+/// Writes the log lines of an event.
 pub fn event(event: &Event) {
     let level = event.level();
     let style = match level {
         "INFO" => Style::new(),
         _ => RED,
     };
-    log(level, None, &event.to_string(), || {
-        write(&format!("{style}{level}{style:#} {event}"));
-    });
+    for line in event.to_string().lines() {
+        log(level, None, line, || {
+            write(&format!("{style}{level}{style:#} {line}"))
+        });
+    }
 }
 
 /// Writes what is done, and why, for those who asked for it.

@@ -6,8 +6,8 @@ use std::time::Instant;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::{Outcome, Receipt, Timestamp};
-use treekeeper_core::reconciler::{Bounds, Ending, Event, HEALS_PATH, Heals};
+use treekeeper_core::operation::{Depth, Outcome, Receipt, Timestamp};
+use treekeeper_core::reconciler::{self, Bounds, Ending, Event, HEALS_PATH, Heals};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
 
 use super::work::ended;
@@ -70,32 +70,46 @@ impl Daemon {
             self.hear(Event::HostsReported);
         }
         let is_written = !changes.paths.is_empty() && self.reconciler.is_comparing();
-        if changes.everything || (is_written && self.matters(&changes.paths, link, cancel).await?) {
+        if changes.everything || (is_written && self.matters(&changes.paths, link, cancel).await) {
             let now = self.now();
             self.hear(Event::CompareBy(now));
         }
         Ok((Ending::Succeeded, self.drift()))
     }
 
-    /// Returns whether what was written at these paths may differ from the deployed commit.
+    /// Returns whether what was written at these paths may differ from the deployed commit; a first drift is published
+    /// at once, at the cost of reading these znodes.
     async fn matters(
         &mut self,
         paths: &BTreeSet<ZnodePath>,
         link: &mut Link,
         cancel: &CancellationToken,
-    ) -> Result<bool, Problem> {
+    ) -> bool {
         if self.drift().is_found() {
-            return Ok(true);
+            return true;
         }
-        let (cluster, _) = status::look(link.session(), self.syncer.policy.lock).await?;
-        let Ok(deployed) = Compared::of(&cluster) else {
-            return Ok(true);
+        let Some(deployed) = remembered(link).await else {
+            return true;
         };
         let receipt = self.measure(&deployed, common(paths), link, cancel).await;
-        Ok(match status::measured(&receipt) {
-            Drift::Unknown(NoDrift::Failed(_)) => true,
-            measured => measured.is_found(),
-        })
+        let measured = status::measured(&receipt);
+        // Nothing had drifted, so this is all of the drift. One that is healed at once is never published.
+        let is_news = measured.is_found()
+            && matches!(self.drift(), Drift::Known(_))
+            && self.settings.borrow().schedule.drift == reconciler::Drift::Report;
+        if is_news && remembered(link).await == Some(deployed) {
+            self.name_drifted(&receipt);
+            self.found(measured.clone()).await;
+            self.publish();
+        }
+        measured.is_found() || matches!(measured, Drift::Unknown(NoDrift::Failed(_)))
+    }
+
+    fn name_drifted(&mut self, measured: &Receipt) {
+        if let Some(plan) = &measured.plan {
+            let changes = plan.changes.iter().take(DRIFTED_MAX);
+            self.drifted = changes.map(|change| change.path().clone()).collect();
+        }
     }
 
     async fn measure(
@@ -108,9 +122,8 @@ impl Daemon {
         let is_whole = within.is_none();
         let job = sync::drift(&self.syncer, &self.repository, deployed, within);
         let receipt = self.drive(job, link, cancel).await;
-        if let Some(plan) = receipt.plan.as_ref().filter(|_| is_whole) {
-            let changes = plan.changes.iter().take(DRIFTED_MAX);
-            self.drifted = changes.map(|change| change.path().clone()).collect();
+        if is_whole {
+            self.name_drifted(&receipt);
         }
         receipt
     }
@@ -222,6 +235,11 @@ impl Daemon {
             self.hear(Event::CompareBy(now));
         }
     }
+}
+
+/// Returns the deployed commit as the watch cache has it; whatever is wrong, the comparison that follows reports it.
+async fn remembered(link: &mut Link) -> Option<Compared> {
+    Compared::of(&link.read_cluster(Depth::Versions).await.ok()?).ok()
 }
 
 /// Returns the deepest znode that has all of these below it, or is the only one; `None` for the root.

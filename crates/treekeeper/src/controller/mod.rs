@@ -30,7 +30,7 @@ use treekeeper_core::report::daemon::Known;
 
 use crate::app::repository::Repository;
 use crate::app::syncer::Syncer;
-use crate::engine::Link;
+use crate::engine::{CacheClient, CacheRequest, Link};
 use crate::zk::Watching;
 use desk::Desk;
 use journal::Journal;
@@ -72,6 +72,8 @@ pub struct Daemon {
     measures: Measures,
     /// The session, while there is one.
     link: Option<Link>,
+    /// What readers ask of its watch cache.
+    borrowers: Receiver<CacheRequest>,
     known: Known,
     /// What was healed; a new leader reads first what the one before has left.
     heals: Option<Heals>,
@@ -129,7 +131,7 @@ impl Daemon {
         let seed = u64::from(std::process::id());
         let daemon = Daemon {
             syncer,
-            repository,
+            repository: repository.remembering(),
             settings,
             reconciler: Reconciler::new(schedule, seed, Moment::ZERO),
             started: Instant::now(),
@@ -139,6 +141,7 @@ impl Daemon {
             journal,
             measures,
             link: None,
+            borrowers: CacheClient::new().1,
             known: Known::default(),
             heals: None,
             drifted: Arc::default(),
@@ -150,6 +153,11 @@ impl Daemon {
             desk: Some(desk),
         };
         (daemon, handle, noticed)
+    }
+
+    /// Makes it answer these requests from its watch cache whenever it has no other work.
+    pub fn lending(self, borrowers: Receiver<CacheRequest>) -> Daemon {
+        Daemon { borrowers, ..self }
     }
 
     /// Runs until `cancel` is cancelled; then finishes the transaction in flight and returns the lock and the session.
@@ -195,6 +203,11 @@ impl Daemon {
             Some(()) = self.hooks.recv() => self.heard(),
             Ok(()) = self.settings.changed() => self.settings.mark_changed(),
             event = news(self.watching.as_ref()) => self.hear(event),
+            Some(request) = self.borrowers.recv() => {
+                if let Some(link) = &mut self.link {
+                    cancel.run_until_cancelled(link.lend(request)).await;
+                }
+            }
         }
         self.beat();
     }
@@ -209,7 +222,7 @@ impl Daemon {
         }
         // What was read under other settings may mean something else.
         self.link = self.link.take().map(Link::remembering);
-        (self.syncer, self.repository) = (new.syncer, new.repository);
+        (self.syncer, self.repository) = (new.syncer, new.repository.remembering());
         self.hear(Event::Rescheduled(new.schedule));
     }
 

@@ -1,4 +1,4 @@
-//! Plans that are only shown, on a session that remembers the tree from one question to the next.
+//! Plans that are only shown, on a session of their own, with the tree from the daemon's watch cache.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,16 +9,16 @@ use treekeeper_core::operation::Receipt;
 
 use crate::app::Problem;
 use crate::app::syncer::Syncer;
-use crate::engine::{Job, Link, drive, updates};
+use crate::engine::{CacheClient, Job, Link, drive, updates};
 
-/// How long the tree is kept in memory after the last question.
+/// How long the session and the last comparison are kept after the last question.
 const KEPT: Duration = Duration::from_secs(300);
-/// How long the tree is believed without reading all of it.
-const RESCAN: Duration = Duration::from_secs(900);
 
 /// Whoever plans for those who ask.
-#[derive(Default)]
-pub(super) struct Planner(Arc<Mutex<Kept>>);
+pub(super) struct Planner {
+    cache: CacheClient,
+    kept: Arc<Mutex<Kept>>,
+}
 
 #[derive(Default)]
 struct Kept {
@@ -28,6 +28,14 @@ struct Kept {
 }
 
 impl Planner {
+    /// Returns a planner without a session.
+    pub(super) fn new(cache: CacheClient) -> Planner {
+        Planner {
+            cache,
+            kept: Arc::default(),
+        }
+    }
+
     /// Runs a job that only plans. The receipt names a transaction that the reading includes.
     ///
     /// # Errors
@@ -38,12 +46,11 @@ impl Planner {
         job: Job,
         cancel: &CancellationToken,
     ) -> Result<Receipt, Problem> {
-        let mut kept = self.0.lock().await;
+        let mut kept = self.kept.lock().await;
         let mut link = match kept.link.take().filter(Link::is_usable) {
             Some(link) => link,
-            None => Link::open(syncer.access()).await?.remembering(),
+            None => Link::open(syncer.access()).await?.borrowing(self.cache.clone()),
         };
-        link.rescan(RESCAN);
         // Nobody reads its log lines.
         let (updates, _) = updates();
         let mut receipt = drive(job, &mut link, &updates, cancel).await;
@@ -57,7 +64,7 @@ impl Planner {
 
     /// Ends the session if there was no other plan when it is time.
     fn forget_after(&self, plans: u64) {
-        let kept = Arc::downgrade(&self.0);
+        let kept = Arc::downgrade(&self.kept);
         tokio::spawn(async move {
             tokio::time::sleep(KEPT).await;
             if let Some(kept) = kept.upgrade() {
@@ -73,7 +80,7 @@ impl Planner {
 
     /// Ends the session.
     pub(super) async fn close(&self) {
-        if let Some(link) = self.0.lock().await.link.take() {
+        if let Some(link) = self.kept.lock().await.link.take() {
             link.close().await;
         }
     }

@@ -31,7 +31,7 @@ use crate::app::request::SyncRequest;
 use crate::app::rollback::{Target, deployed_before};
 use crate::app::syncer::Syncer;
 use crate::app::{Problem, history, status, sync};
-use crate::engine::{Job, RepositorySource};
+use crate::engine::{CacheClient, Job, RepositorySource};
 use crate::zk::{Session, SessionOptions};
 
 /// Questions that wait for their answers.
@@ -109,8 +109,8 @@ struct Sources {
 }
 
 impl Reader {
-    /// Returns a reader that has not read anything.
-    pub fn new(syncer: Syncer, repository: Repository, rules: Rules) -> Reader {
+    /// Returns a reader that has not read anything; plans ask `cache` for the live tree.
+    pub fn new(syncer: Syncer, repository: Repository, rules: Rules, cache: CacheClient) -> Reader {
         let connection = SessionOptions {
             connect_timeout: syncer.connection.connect_timeout.min(PATIENCE),
             ..syncer.connection.clone().for_reading()
@@ -121,7 +121,7 @@ impl Reader {
                 repository,
                 rules,
                 session: tokio::sync::Mutex::new(None),
-                planner: Planner::default(),
+                planner: Planner::new(cache),
                 trees: Semaphore::new(TREES_MAX),
                 reads: Semaphore::new(READS_MAX),
                 closed: CancellationToken::new(),

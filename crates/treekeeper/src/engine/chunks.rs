@@ -4,18 +4,15 @@
 //! What a chunk means is decided in the core; here are only the threads. No result counts until git has ended
 //! successfully and every file's hash matches its id.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
-use treekeeper_core::layer::{Chunk, ChunkedFile, Rules, join_chunks, may_be_chunked, read_chunk};
-use treekeeper_core::model::DesiredTree;
+use treekeeper_core::layer::{Chunk, ChunkedFile, Evaluated, Rules, join_chunks, may_be_chunked, read_chunk};
 use treekeeper_core::treefile::{CHUNK_BYTES, Cutter};
 
-use super::known_files::{KnownFiles, Reading};
-use crate::git::{FileSink, ObjectId};
+use crate::git::FileSink;
 use crate::progress::{Amount, Progress};
 use crate::zk::ExpectedChildren;
 
@@ -40,7 +37,7 @@ impl Job {
     /// Returns what the chunk desires, with its place; `None` if only the complete files can show what is wrong.
     fn read(&self, rules: &Rules, expected: &ExpectedChildren) -> Option<(usize, usize, Chunk)> {
         let chunk = read_chunk(&self.text, self.file_bytes, rules)?;
-        expected.add(chunk.outline());
+        expected.add(chunk.tree());
         Some((self.file, self.place, chunk))
     }
 }
@@ -51,7 +48,6 @@ pub struct ChunkReader {
     progress: Arc<Progress>,
     expected: Arc<ExpectedChildren>,
     threads: usize,
-    names: Arc<[String]>,
     sizes: Vec<usize>,
     /// The first chunk, until there is another: a single one is read where it is.
     first: Option<Job>,
@@ -63,14 +59,6 @@ pub struct ChunkReader {
     place: usize,
     rest: Vec<u8>,
     cutter: Cutter,
-    /// What was read before, if it is kept.
-    known: Option<Arc<KnownFiles>>,
-    /// The last one first.
-    earlier: Vec<Arc<Reading>>,
-    /// The ids of the files, where they are kept.
-    ids: Vec<ObjectId>,
-    /// The files that are known, but not those of the last reading, each with its index.
-    found: HashMap<usize, ChunkedFile>,
 }
 
 impl ChunkReader {
@@ -82,7 +70,6 @@ impl ChunkReader {
             progress,
             expected,
             threads,
-            names: Arc::default(),
             sizes: Vec::new(),
             first: None,
             jobs: None,
@@ -92,22 +79,11 @@ impl ChunkReader {
             place: 0,
             rest: Vec::new(),
             cutter: Cutter::default(),
-            known: None,
-            earlier: Vec::new(),
-            ids: Vec::new(),
-            found: HashMap::new(),
         }
     }
 
-    /// Makes it skip the files in `known`, and keep there what it reads.
-    pub fn knowing(mut self, known: Arc<KnownFiles>) -> ChunkReader {
-        self.known = Some(known);
-        self
-    }
-
-    /// Returns the names of the files and what they desire together; `None` if the complete files are needed
-    /// for that.
-    pub fn finish(mut self) -> Option<(Arc<[String]>, DesiredTree)> {
+    /// Returns what the files desire together; `None` if the complete files are needed for that.
+    pub fn finish(mut self) -> Option<Evaluated> {
         self.end_file();
         let read = self.stop();
         if self.has_given_up() {
@@ -117,29 +93,11 @@ impl ChunkReader {
         for (file, _, chunk) in read {
             chunks[file].push(chunk);
         }
-        let mut file = |file: usize| {
-            self.found.remove(&file).unwrap_or_else(|| ChunkedFile {
-                bytes: self.sizes[file],
-                chunks: std::mem::take(&mut chunks[file]).into(),
-            })
-        };
-        let all = 0..self.sizes.len();
-        let Some(known) = &self.known else {
-            let files: Vec<_> = all.map(file).collect();
-            return Some((self.names, join_chunks(&files, &self.rules)?.desired));
-        };
-        let last = last(&self.earlier, &self.names);
-        let files = all.map(
-            |place| match last.filter(|last| last.ids[place] == self.ids[place]) {
-                Some(last) => last.file(place).clone(),
-                None => file(place),
-            },
-        );
-        let files = files.collect();
-        let reading = Reading::new(&self.rules, Arc::clone(&self.names), self.ids, files, last)?;
-        let desired = reading.desired().clone();
-        known.keep(reading);
-        Some((self.names, desired))
+        let files = self.sizes.into_iter().zip(chunks);
+        let files: Vec<_> = files
+            .map(|(bytes, chunks)| ChunkedFile { bytes, chunks })
+            .collect();
+        join_chunks(&files, &self.rules)
     }
 
     fn has_given_up(&self) -> bool {
@@ -212,18 +170,8 @@ impl FileSink for ChunkReader {
     fn begin(&mut self, files: &[(&str, usize)]) -> bool {
         self.first = None;
         self.stop();
-        if let Some(known) = &self.known {
-            self.earlier = known.readings(&self.rules);
-        }
-        let last = self.earlier.first().map(|last| Arc::clone(&last.names));
-        let are_same = |names: &Arc<[String]>| names.iter().eq(files.iter().map(|(name, _)| name));
-        self.names = last
-            .filter(are_same)
-            .unwrap_or_else(|| files.iter().map(|(name, _)| (*name).to_owned()).collect());
         self.sizes = files.iter().map(|(_, bytes)| *bytes).collect();
         self.rest.clear();
-        self.ids.clear();
-        self.found.clear();
         (self.file, self.place, self.cutter) = (0, 0, Cutter::default());
         self.progress.begin(
             "reading bytes of tree files",
@@ -234,23 +182,6 @@ impl FileSink for ChunkReader {
             .all(|(name, bytes)| may_be_chunked(name, *bytes, &self.rules));
         self.gave_up = Arc::new(AtomicBool::new(!all));
         all
-    }
-
-    fn knows(&mut self, file: usize, id: &ObjectId) -> bool {
-        if self.known.is_none() {
-            return false;
-        }
-        debug_assert!(self.ids.len() == file, "it is asked of every file, in order");
-        self.ids.push(*id);
-        let last = last(&self.earlier, &self.names);
-        if last.is_none_or(|last| last.ids[file] != *id) {
-            let Some(known) = self.earlier.iter().find_map(|earlier| earlier.find(id)) else {
-                return false;
-            };
-            self.found.insert(file, known.clone());
-        }
-        self.progress.advance(self.sizes[file]);
-        true
     }
 
     fn take(&mut self, file: usize, bytes: &[u8]) {
@@ -281,12 +212,6 @@ impl FileSink for ChunkReader {
     }
 }
 
-/// Returns the last reading, if it was of files with these names.
-fn last<'r>(earlier: &'r [Arc<Reading>], names: &Arc<[String]>) -> Option<&'r Reading> {
-    let last = earlier.first().filter(|last| Arc::ptr_eq(&last.names, names));
-    last.map(Arc::as_ref)
-}
-
 /// Reads chunks until the channel is closed.
 fn work(
     waiting: &Mutex<Receiver<Job>>,
@@ -312,6 +237,7 @@ fn work(
 #[cfg(test)]
 mod tests {
     use treekeeper_core::layer;
+    use treekeeper_core::model::DesiredTree;
     use treekeeper_core::treefile::SourceFile;
 
     use super::*;
@@ -323,7 +249,7 @@ mod tests {
         tree.walk().map(node).collect()
     }
 
-    fn read(files: &[(&str, &str)], portion: usize) -> Option<(Arc<[String]>, DesiredTree)> {
+    fn read(files: &[(&str, &str)], portion: usize) -> Option<Evaluated> {
         let mut reader = ChunkReader::new(Arc::default(), Arc::default(), Arc::default());
         let sizes: Vec<_> = files.iter().map(|(name, text)| (*name, text.len())).collect();
         // Simulates a damaged mirror: what came before the second `begin` does not count.
@@ -361,8 +287,7 @@ mod tests {
         assert!(diagnostics.is_empty());
         let whole = whole.expect("the files are good");
         for portion in [999, 100_000] {
-            let (names, desired) = read(&files, portion).expect("the files are good");
-            assert_eq!(*names, ["a.zk", "b.zk", "c.zk"]);
+            let Evaluated { desired, .. } = read(&files, portion).expect("the files are good");
             assert_eq!(reported(&desired), reported(&whole));
             assert_eq!(desired.roots, whole.roots);
         }

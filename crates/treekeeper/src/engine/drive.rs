@@ -9,22 +9,22 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Depth, Failure, FailureKind, LockAnswer, Op, Outcome, Receipt, Request, Restricted,
+    Answer, CommitAnswer, Depth, Failure, FailureKind, LockAnswer, Outcome, Receipt, Request, Restricted,
     Scope, Timestamp,
 };
-use treekeeper_core::plan::Origins;
 use treekeeper_core::report::steps;
 
 use super::git_thread::GitThread;
 use super::job::no_repository;
+use super::live::Live;
+use super::look_around::{dropped, look_around, note_missed};
 use super::outline_file::OutlineFile;
 use super::prefetch::Prefetch;
-use super::{Job, Link, RepositorySource, Updates, failed};
+use super::{Job, Link, RepositorySource, Updates};
 use crate::progress::Amount;
 use crate::zk::{self, ExpectedChildren, Session, SessionOptions, ZkError};
 
@@ -38,28 +38,21 @@ const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 /// When `cancel` is cancelled, the operation ends at the next gap between two requests: waits and reads are
 /// abandoned at once, a transaction in flight is finished, the lock is released.
 pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &CancellationToken) -> Receipt {
-    let known = link.kept.as_ref().map(|kept| Arc::clone(&kept.files));
-    let outline = job.repository.as_ref().map(RepositorySource::outline_file);
-    let outline = outline.filter(|_| known.is_none());
-    let source = job.repository.map(|source| source.knowing(known));
-    let git = match source.map(GitThread::start).transpose() {
-        Ok(git) => git,
-        Err(failure) => return failed(failure),
-    };
+    let outline = job.repository.as_ref().and_then(RepositorySource::outline_file);
     let mut operation = job.operation;
-    if let Some(kept) = &mut link.kept {
-        operation = operation.remembering(std::mem::take(&mut kept.plans));
+    if let Some(plans) = &mut link.plans {
+        operation = operation.remembering(std::mem::take(plans));
     }
     link.session.begin(updates.progress());
     let mut driver = Driver {
         link,
-        git,
+        git: job.repository.map(GitThread::new),
+        takes_lock: operation.takes_lock(),
         updates,
         cancel,
         cancelled: Arc::default(),
         prefetch: None,
         expected_children: Arc::default(),
-        expected: None,
         outline,
         desired: None,
         naming: None,
@@ -78,11 +71,11 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
             }
         };
     };
-    if let Some(kept) = &mut driver.link.kept {
-        kept.plans = operation.take_memory().unwrap_or_default();
+    if let Some(plans) = &mut driver.link.plans {
+        *plans = operation.take_memory().unwrap_or_default();
     }
     driver.conclude(&mut receipt).await;
-    if holds_trees {
+    if holds_trees && driver.link.plans.is_none() {
         // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
         std::thread::spawn(move || drop(operation));
     }
@@ -94,55 +87,10 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
     receipt
 }
 
-/// Adds to a plan that is shown who may read what it creates, and where its changes come from.
-async fn look_around(session: &Session, receipt: &mut Receipt) {
-    let (restricted, is_as_deployed) =
-        tokio::join!(restricted(session, receipt), zk::is_as_deployed(session, receipt));
-    receipt.restricted = restricted;
-    // Without an answer the deployed commit tells where the changes come from.
-    if let (Ok(true), Some(plan)) = (is_as_deployed, &receipt.plan) {
-        receipt.origins = Some(Origins::of_commit(plan));
-    }
-}
-
-/// Notes that hosts are missing. Only how long they are missed depends on it, and the next refused sync tries again.
-async fn note_missed(session: &Session, notes: Vec<Op>) {
-    if !notes.is_empty() {
-        let noted = zk::write_once(session, notes).await;
-        tracing::debug!("notes which hosts are missing: {noted:?}");
-    }
-}
-
-/// Returns the failure that the servers drop requests as large as the largest of a plan, if that is why its
-/// connections broke.
-async fn dropped(session: &Session, receipt: &Receipt) -> Option<Failure> {
-    let bytes = receipt.batches.iter().map(|batch| batch.bytes).max()?;
-    let is_taken = zk::takes_bytes(session, bytes).await.unwrap_or(true);
-    (!is_taken).then(|| {
-        Failure::new(format!(
-            "the servers drop requests of {bytes} bytes, as large as a transaction of the plan"
-        ))
-        .with_code(Code::REQUEST_DROPPED)
-        .with_hint("lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server")
-    })
-}
-
-/// Returns which new znodes of a plan would not be open to everybody; nothing if that can't be read, since the
-/// plan is right without it.
-async fn restricted(session: &Session, receipt: &Receipt) -> Vec<Restricted> {
-    let Some(plan) = &receipt.plan else {
-        return Vec::new();
-    };
-    let found = zk::restricted(session, plan).await;
-    found.unwrap_or_else(|error| {
-        tracing::debug!("the ACLs of new znodes are not known: {error}");
-        Vec::new()
-    })
-}
-
 struct Driver<'a> {
     link: &'a mut Link,
     git: Option<GitThread>,
+    takes_lock: bool,
     updates: &'a Updates,
     cancel: &'a CancellationToken,
     /// When the cancel was noticed: the grace is one for all requests.
@@ -151,8 +99,6 @@ struct Driver<'a> {
     prefetch: Option<Prefetch>,
     /// The children that the files name, until the tree is read.
     expected_children: Arc<ExpectedChildren>,
-    /// How many znodes the files desire.
-    expected: Option<usize>,
     /// The names of the deployed tree, unless the session knows them.
     outline: Option<OutlineFile>,
     /// What the files desire.
@@ -240,8 +186,11 @@ impl Driver<'_> {
                 // What was read earlier may be older than what is fetched now.
                 self.prefetch = None;
                 self.read_ahead(prefetch);
-                let fetch = move |source: &mut RepositorySource| source.fetch(&known);
-                let (revision, repository) = self.git()?.ask(fetch).await?;
+                let git = self.git()?;
+                let (revision, repository) = match git.idle().and_then(|source| source.recalled(&known)) {
+                    Some(recalled) => recalled,
+                    None => git.ask(move |source| source.fetch(&known)).await?,
+                };
                 Answer::Fetched { revision, repository }
             }
             Request::Relate { deployed, target } => {
@@ -302,7 +251,6 @@ impl Driver<'_> {
         rules: Arc<Rules>,
         prefetch: Scope,
     ) -> Result<Answer, Failure> {
-        let takes_lock = prefetch == Scope::default();
         self.read_ahead(prefetch);
         let is_read = self.prefetch.as_ref().is_none_or(Prefetch::is_finished);
         // While the prefetch runs, its progress is shown.
@@ -311,18 +259,25 @@ impl Driver<'_> {
             false => Arc::default(),
         };
         let expected = Arc::clone(&self.expected_children);
+        let git = self.git.as_mut().ok_or_else(no_repository)?;
+        let known = git.idle().and_then(|source| source.known_tree(&revision, &rules));
         let read =
             move |source: &mut RepositorySource| source.read_desired(&revision, &rules, &progress, &expected);
+        let read = async {
+            match known {
+                Some(known) => Ok(known),
+                None => git.ask(read).await,
+            }
+        };
         let foreseen = async {
-            if takes_lock {
+            if self.takes_lock {
                 self.link.session.foresee_acls().await;
             }
         };
-        let (read, ()) = tokio::join!(self.git()?.ask(read), foreseen);
+        let (read, ()) = tokio::join!(read, foreseen);
         let read = read?;
         if let Answer::Desired { desired, .. } = &read {
-            // About as many will have to be read.
-            self.expected = Some(desired.tree.len());
+            self.expected_children.complete(&desired.tree);
             self.desired = Some((**desired).clone());
         }
         Ok(read)
@@ -330,8 +285,7 @@ impl Driver<'_> {
 
     /// Starts a prefetch of `scope`, unless one is running already.
     fn read_ahead(&mut self, scope: Scope) {
-        let is_known = self.link.kept.is_some();
-        if !is_known && !self.prefetch.as_ref().is_some_and(|read| read.is_of(&scope)) {
+        if !self.prefetch.as_ref().is_some_and(|read| read.is_of(&scope)) {
             let method = self.link.access.read_method;
             if let Some(outline) = self.outline.clone().filter(|_| scope != Scope::default()) {
                 let expected = Arc::clone(&self.expected_children);
@@ -378,7 +332,9 @@ impl Driver<'_> {
             Request::AcquireLock(_) => ("waiting for the lock", Amount::Uncounted),
             Request::Observe(_) => (
                 "reading znodes",
-                self.expected.map_or(Amount::Unknown, Amount::Known),
+                self.desired
+                    .as_ref()
+                    .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len())),
             ),
             Request::CheckAccess(_) => ("reading ACLs", Amount::Uncounted),
             Request::CheckOnServer { .. } => ("asking the server", Amount::Uncounted),
@@ -394,20 +350,8 @@ impl Driver<'_> {
 
     /// Reads a scope, except for what was prefetched.
     async fn observe(&mut self, scope: &Scope) -> Result<LiveTree, ZkError> {
-        let Link {
-            access,
-            session,
-            kept,
-            ..
-        } = &mut *self.link;
-        if let Some(kept) = kept {
-            let (method, expected) = (access.read_method, &self.expected_children);
-            let desired = self.desired.as_ref();
-            let known = kept.live.observe(session, scope, method, expected, desired);
-            if let Some(tree) = known.await? {
-                self.expected_children.clear();
-                return Ok(tree);
-            }
+        if let Some(tree) = self.link.recall(scope, self.desired.as_ref()).await? {
+            return Ok(tree);
         }
         let read = match self.prefetch.take() {
             Some(prefetch) => prefetch.finish().await,
@@ -433,8 +377,8 @@ impl Driver<'_> {
         read
     }
 
-    fn git(&self) -> Result<&GitThread, Failure> {
-        self.git.as_ref().ok_or_else(no_repository)
+    fn git(&mut self) -> Result<&mut GitThread, Failure> {
+        self.git.as_mut().ok_or_else(no_repository)
     }
 
     async fn acquire(&mut self, wait: Duration) -> Result<Answer, Failure> {
@@ -458,7 +402,7 @@ impl Driver<'_> {
     async fn reopen(&mut self) -> Result<ClusterReading, Failure> {
         self.link.is_spent = true;
         // What is known of the tree was known on the session that is lost.
-        self.link.kept = None;
+        (self.link.live, self.link.plans) = (Live::Read, None);
         let granted = self.link.session.timeout();
         let limit = granted * 2 + self.link.access.session.request_timeout;
         let deadline = Instant::now() + limit;

@@ -17,39 +17,51 @@ type Question = Box<dyn FnOnce(&mut RepositorySource) + Send>;
 /// Dropping it ends the thread after the current task; what was halted has ended by then, so that no git
 /// outlives the process and keeps the mirror's lock.
 pub struct GitThread {
-    /// `None` once it is being dropped.
+    /// The repository, until git is first needed: what is known needs no thread.
+    idle: Option<RepositorySource>,
+    /// `None` before the thread starts, and once it is being dropped.
     questions: Option<Sender<Question>>,
     thread: Option<JoinHandle<()>>,
     halt: Halt,
 }
 
 impl GitThread {
-    /// Starts the thread.
-    ///
-    /// # Errors
-    /// The system provides no thread.
-    pub fn start(mut source: RepositorySource) -> Result<GitThread, Failure> {
+    /// Returns a thread that starts with its first task.
+    pub fn new(source: RepositorySource) -> GitThread {
+        GitThread {
+            halt: source.halt().clone(),
+            idle: Some(source),
+            questions: None,
+            thread: None,
+        }
+    }
+
+    /// Returns the repository if it has had no task yet, for questions that never run git.
+    pub fn idle(&self) -> Option<&RepositorySource> {
+        self.idle.as_ref()
+    }
+
+    fn start(&mut self, mut source: RepositorySource) -> Result<(), Failure> {
         let (questions, waiting) = mpsc::channel::<Question>();
-        let halt = source.halt().clone();
         let thread = thread::Builder::new()
             .name("git".to_owned())
             .spawn(move || waiting.iter().for_each(|question| question(&mut source)))
             .map_err(|error| Failure::new(format!("cannot start a thread for git: {error}")))?;
-        Ok(GitThread {
-            questions: Some(questions),
-            thread: Some(thread),
-            halt,
-        })
+        (self.questions, self.thread) = (Some(questions), Some(thread));
+        Ok(())
     }
 
     /// Runs a task on the thread and waits for its result.
     ///
     /// # Errors
-    /// The task's own error, or a thread that has died.
+    /// The task's own error, or a thread that can't be started or has died.
     pub async fn ask<T: Send + 'static>(
-        &self,
+        &mut self,
         question: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
+        if let Some(source) = self.idle.take() {
+            self.start(source)?;
+        }
         let (answer, answered) = oneshot::channel();
         let question: Question = Box::new(move |source| {
             // The caller may no longer be waiting.

@@ -1,15 +1,14 @@
 //! A session that is opened once and used by one operation after another.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::model::Zxid;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::operation::Depth;
+use treekeeper_core::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
+use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
+use treekeeper_core::operation::{Depth, Scope};
 use treekeeper_core::plan::Memory;
 
-use super::known_files::KnownFiles;
-use crate::zk::{self, HeldLock, KnownCluster, LiveCache, ReadMethod, Session, SessionOptions, ZkError};
+use super::live::{CacheClient, CacheRequest, Live};
+use crate::zk::{self, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, ZkError};
 
 /// How operations reach a cluster.
 #[derive(Clone)]
@@ -40,18 +39,9 @@ pub struct Link {
     pub(super) lock: HeldLock,
     /// Set when the session may have left something behind that only its end removes.
     pub(super) is_spent: bool,
-    /// What its operations know of each other.
-    pub(super) kept: Option<Kept>,
-}
-
-/// What an operation leaves for the next one, so that it costs what has changed since.
-#[derive(Default)]
-pub(super) struct Kept {
-    pub(super) live: LiveCache,
-    /// The hosts and treekeeper's own nodes.
-    pub(super) cluster: KnownCluster,
-    pub(super) files: Arc<KnownFiles>,
-    pub(super) plans: Memory,
+    pub(super) live: Live,
+    /// What earlier plans have shown, unless the tree is read each time.
+    pub(super) plans: Option<Memory>,
 }
 
 impl Link {
@@ -66,35 +56,89 @@ impl Link {
             session,
             lock: HeldLock::default(),
             is_spent: false,
-            kept: None,
+            live: Live::Read,
+            plans: None,
         })
     }
 
     /// Makes each operation begin with what the one before it has read: for sessions that last.
     pub fn remembering(mut self) -> Link {
-        self.kept = Some(Kept::default());
+        (self.live, self.plans) = (Live::Cached(Box::default()), Some(Memory::default()));
+        self
+    }
+
+    /// Makes operations that take no lock ask another link's watch cache for the tree.
+    pub fn borrowing(mut self, cache: CacheClient) -> Link {
+        (self.live, self.plans) = (Live::Borrowed(cache, None), Some(Memory::default()));
         self
     }
 
     /// Makes the next operation read the entire tree if that was last done longer ago than this.
     pub fn rescan(&mut self, after: Duration) {
-        if let Some(kept) = &mut self.kept {
-            kept.live.rescan(after);
-            kept.cluster.rescan(after);
+        if let Live::Cached(caches) = &mut self.live {
+            caches.cluster.rescan(after);
+            if caches.tree.rescan(after) {
+                // It would keep the old tree in memory beside the new one.
+                self.plans.iter_mut().for_each(Memory::forget_live);
+            }
         }
     }
 
     /// Returns a transaction that what it remembers includes; it may include later ones.
     pub fn zxid(&self) -> Option<Zxid> {
-        self.kept.as_ref()?.live.zxid()
+        match &self.live {
+            Live::Read => None,
+            Live::Cached(caches) => caches.tree.zxid(),
+            Live::Borrowed(_, zxid) => *zxid,
+        }
     }
 
-    /// Returns what the cluster says of itself.
-    pub(super) async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
+    /// Returns what the cluster says of itself; a link that remembers asks only for what was written since.
+    ///
+    /// # Errors
+    /// See [`zk::read_cluster`].
+    pub async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
         let is_held = !self.lock.candidates.is_empty();
-        match &mut self.kept {
-            Some(kept) => kept.cluster.read(&self.session, depth, is_held).await,
-            None => zk::read_cluster(&self.session, depth).await,
+        match &mut self.live {
+            Live::Cached(caches) => caches.cluster.read(&self.session, depth, is_held).await,
+            Live::Read | Live::Borrowed(..) => zk::read_cluster(&self.session, depth).await,
+        }
+    }
+
+    /// Answers another link's request from the watch cache, with everything that was written before it.
+    pub async fn lend(&mut self, request: CacheRequest) {
+        let is_wanted = request.connect == self.access.session.connect && !request.answer.is_closed();
+        // Any reply comes after the reports of what was written before it.
+        if is_wanted
+            && zk::read_own(&self.session, OWN_PATH).await.is_ok()
+            && let Ok(Some(tree)) = self.recall(&request.scope, request.desired.as_ref()).await
+        {
+            let _ = request.answer.send((tree, self.zxid()));
+        }
+    }
+
+    /// Returns `scope` from a cache, where most of it is as `desired`; `None` if it has to be read without one.
+    pub(super) async fn recall(
+        &mut self,
+        scope: &Scope,
+        desired: Option<&DesiredTree>,
+    ) -> Result<Option<LiveTree>, ZkError> {
+        let (session, method) = (&self.session, self.access.read_method);
+        let expected = ExpectedChildren::default();
+        desired.inspect(|desired| expected.complete(&desired.tree));
+        match &mut self.live {
+            Live::Cached(caches) => caches.tree.observe(session, scope, method, &expected).await,
+            Live::Borrowed(cache, zxid) if self.lock.candidates.is_empty() => {
+                if let Some((tree, at)) = cache.ask(&self.access.session.connect, scope, desired).await {
+                    *zxid = at;
+                    return Ok(Some(tree));
+                }
+                let empty = Tree::new(LiveNode::unread());
+                let tree = zk::observe_more(session, empty, scope, method, &expected).await?;
+                *zxid = tree.walk().map(|id| tree.content(id).mzxid).max();
+                Ok(Some(tree))
+            }
+            Live::Read | Live::Borrowed(..) => Ok(None),
         }
     }
 

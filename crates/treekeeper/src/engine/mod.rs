@@ -4,16 +4,21 @@
 
 mod against;
 mod chunks;
+mod commit_tree;
 mod drive;
 mod file_values;
+mod git_failure;
 mod git_thread;
 mod intervene;
 mod job;
-mod known_files;
+mod known_trees;
 mod link;
+mod live;
+mod look_around;
 mod mounts;
 mod outline_file;
 mod prefetch;
+mod revise;
 mod settings;
 mod source;
 mod updates;
@@ -23,14 +28,18 @@ use treekeeper_core::model::remedy::Again;
 use treekeeper_core::operation::{Failure, Outcome, Receipt};
 
 pub use against::run_against;
+pub use chunks::ChunkReader;
 pub use drive::{CANCEL_GRACE, drive};
 pub use file_values::with_file_values;
+pub use git_failure::failure;
 pub use intervene::{intervene, intervene_on};
 pub use job::Job;
+pub use known_trees::KnownTrees;
 pub use link::{Access, Link};
+pub use live::{CacheClient, CacheRequest};
 pub use mounts::mounted;
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
-pub use source::{RepositorySource, failure};
+pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};
 
 use crate::progress::Amount;

@@ -98,7 +98,7 @@ pub(super) fn read_data(entries: Vec<Entry>, files: &mut dyn Below) -> Result<Ve
 }
 
 /// Returns the rest of a path that is `from` or below it.
-fn within<'a>(path: &'a [u8], from: &[u8]) -> Option<&'a [u8]> {
+pub(super) fn within<'a>(path: &'a [u8], from: &[u8]) -> Option<&'a [u8]> {
     if from == b"." {
         return Some(path);
     }

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::model::{DesiredTree, Outline};
+use treekeeper_core::model::{DesiredTree, of_outline, to_outline};
 
 use crate::zk::ExpectedChildren;
 
@@ -28,15 +28,15 @@ impl OutlineFile {
 
     /// Adds what the file names to what is expected.
     pub fn add_to(&self, expected: &ExpectedChildren) {
-        let outline = fs::read(&self.0).ok().and_then(|bytes| Outline::of_bytes(&bytes));
+        let outline = fs::read(&self.0).ok().and_then(|bytes| of_outline(&bytes));
         if let Some(outline) = outline {
-            expected.add(outline);
+            expected.add(&outline);
         }
     }
 
     /// Writes the names in a tree.
     pub fn keep(&self, desired: &DesiredTree) {
-        if let Err(error) = self.replace(&Outline::bytes_of(&desired.tree)) {
+        if let Err(error) = self.replace(&to_outline(&desired.tree)) {
             tracing::debug!("the names of the tree are not kept: {error}");
         }
     }
@@ -68,12 +68,7 @@ mod tests {
         file.add_to(&expected);
         let (empty, _) = treekeeper_core::layer::read(&[], &Default::default());
         file.keep(&empty.unwrap());
-        assert_eq!(
-            Outline::of_bytes(&fs::read(&file.0).unwrap())
-                .unwrap()
-                .children(0),
-            1..1
-        );
+        assert!(of_outline(&fs::read(&file.0).unwrap()).unwrap().is_empty());
         assert_eq!(fs::read_dir(place.path()).unwrap().count(), 1);
     }
 }

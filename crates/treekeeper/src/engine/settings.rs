@@ -16,7 +16,7 @@ use treekeeper_core::model::{Mount, Revision, printable, quoted};
 use treekeeper_core::operation::Failure;
 use treekeeper_core::treefile::SourceFile;
 
-use crate::git::{FileSink, ObjectId, is_settings_file};
+use crate::git::{FileSink, is_settings_file};
 
 /// The size limit of the file, in bytes.
 const BYTES_MAX: usize = 256 * 1024;
@@ -69,12 +69,6 @@ impl FileSink for SettingsApart<'_> {
             }
         }
         self.others.begin(&others)
-    }
-
-    fn knows(&mut self, file: usize, id: &ObjectId) -> bool {
-        let before = self.settings.partition_point(|(place, _)| *place < file);
-        let is_settings = self.settings.get(before).is_some_and(|(place, _)| *place == file);
-        !is_settings && self.others.knows(file - before, id)
     }
 
     fn take(&mut self, file: usize, bytes: &[u8]) {

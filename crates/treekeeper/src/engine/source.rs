@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{self, Declared, Rules};
-use treekeeper_core::model::{DesiredTree, Outline, Revision, printable};
+use treekeeper_core::layer::{Declared, Rules};
+use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::chunks::ChunkReader;
+use super::commit_tree::{Indexing, NoTree, Reading, complete_files};
 use super::file_values::with_file_values;
-use super::known_files::KnownFiles;
+use super::git_failure::failure;
+use super::known_trees::{KnownCommit, KnownTrees};
 use super::mounts::{content, mounted};
 use super::outline_file::OutlineFile;
-use super::settings::{RepositorySettings, SettingsApart, settings_of};
-use crate::git::{
-    Ahead, Blamed, Described, GitError, GitOptions, Halt, Mirror, OfCommit, ReadLimits, is_settings_file,
-};
+use super::settings::RepositorySettings;
+use crate::git::{Ahead, Blamed, Described, Entry, GitOptions, Halt, Mirror, OfCommit, ReadLimits};
 use crate::progress::Progress;
 use crate::zk::ExpectedChildren;
 
@@ -36,7 +36,9 @@ pub struct RepositorySource {
     /// The relation of two commits, the deployed one first, if it is already known.
     related: Option<(Revision, Revision, Relation)>,
     /// What earlier operations have read.
-    known: Option<Arc<KnownFiles>>,
+    known: Option<Arc<KnownTrees>>,
+    /// A commit that is no longer kept there: it is freed after the operation.
+    displaced: Option<Arc<KnownCommit>>,
 }
 
 impl RepositorySource {
@@ -51,18 +53,21 @@ impl RepositorySource {
             is_unfetched: false,
             related: None,
             known: None,
+            displaced: None,
         }
     }
 
     /// Makes it read only what is not in `known`, and keep there what it reads.
-    pub(super) fn knowing(mut self, known: Option<Arc<KnownFiles>>) -> RepositorySource {
+    pub fn knowing(mut self, known: Option<Arc<KnownTrees>>) -> RepositorySource {
         self.known = known;
         self
     }
 
-    /// Returns where the names of the deployed tree are kept.
-    pub(super) fn outline_file(&self) -> OutlineFile {
-        OutlineFile::of(&self.options.mirror)
+    /// Returns where the names of the deployed tree are kept, unless the tree is kept in memory.
+    pub(super) fn outline_file(&self) -> Option<OutlineFile> {
+        self.known
+            .is_none()
+            .then(|| OutlineFile::of(&self.options.mirror))
     }
 
     /// Returns the handle that stops git.
@@ -131,10 +136,10 @@ impl RepositorySource {
     }
 
     /// Returns the commit that is named, with the repository's root commit, if it was read before: git need not be asked.
-    fn recalled(&self, known: &KnownCommits) -> Option<(Revision, Revision)> {
+    pub(super) fn recalled(&self, known: &KnownCommits) -> Option<(Revision, Revision)> {
         let (revision, root) = known.root.as_ref().filter(|_| self.asks_mirror_first)?;
         let is_named = self.revision.as_deref() == Some(revision.as_str());
-        let is_known = self.known.as_ref()?.has_commit(revision, &self.options.path);
+        let is_known = self.known.as_ref()?.has(revision, &self.options.path);
         (is_named && is_known).then(|| (revision.clone(), root.clone()))
     }
 
@@ -145,7 +150,7 @@ impl RepositorySource {
             none => {
                 let mirror = Mirror::open(self.options.clone()).map_err(failure)?;
                 none.insert(match &self.known {
-                    Some(known) => mirror.asking(Arc::clone(&known.cat_file)),
+                    Some(known) => mirror.asking(Arc::clone(&known.gits)),
                     None => mirror,
                 })
             }
@@ -174,8 +179,7 @@ impl RepositorySource {
         }
     }
 
-    /// Returns what the tree files at `revision` desire, with their names, if they have no errors; else the
-    /// files.
+    /// Returns what the tree files at `revision` desire, with their names, or what is wrong with them.
     ///
     /// The children that the files name are added to `expected` as they are read.
     ///
@@ -188,80 +192,72 @@ impl RepositorySource {
         progress: &Arc<Progress>,
         expected: &Arc<ExpectedChildren>,
     ) -> Result<Answer, Failure> {
-        let known = self.known.clone();
-        let Some(known) = known else {
-            return self.read_commit(revision, rules, progress, expected);
-        };
-        if let Some(desires) = known.commit(revision, &self.options.path, rules) {
-            return Ok(desires);
+        if let Some(known) = self.known_tree(revision, rules) {
+            return Ok(known);
         }
-        let read = match self.read_commit(revision, rules, progress, expected)? {
-            Answer::Files { files, protect } => match parsed(files, rules) {
-                Ok((names, desired)) => Answer::Desired {
-                    names,
-                    desired: Box::new(desired),
-                    protect,
-                    unread: Vec::new(),
-                },
-                Err(diagnostics) => Answer::Invalid(diagnostics),
-            },
-            read => read,
+        let (known, path, limits) = (self.known.clone(), self.options.path.clone(), self.limits.clone());
+        let nearest = known
+            .as_ref()
+            .and_then(|known| known.nearest(revision, &path, rules));
+        let mut reading = Reading {
+            mirror: self.mirror_with(revision)?,
+            revision,
+            limits: &limits,
+            rules,
         };
-        Ok(known.keep_commit(revision, &self.options.path, rules, read))
+        let revised = nearest
+            .as_ref()
+            .and_then(|old| reading.revise(&old.revision, &old.tree));
+        let read = revised.map(Ok).unwrap_or_else(|| {
+            let chunks = ChunkReader::new(Arc::clone(rules), Arc::clone(progress), Arc::clone(expected));
+            let indexing = if known.is_some() {
+                Indexing::on
+            } else {
+                Indexing::off
+            };
+            let mut tree = reading.all(indexing(chunks))?;
+            // What it has in common with the one before is kept once, and is known to be the same.
+            nearest.inspect(|old| tree.desired.tree.share(&old.tree.desired.tree));
+            Ok(tree)
+        });
+        let tree = match read {
+            Ok(tree) => tree,
+            Err(NoTree::Invalid(diagnostics)) => return Ok(Answer::Invalid(diagnostics)),
+            Err(NoTree::Failed(failure)) => return Err(failure),
+        };
+        let (answer, revision, rules) = (tree.answer(), revision.clone(), Arc::clone(rules));
+        self.displaced = known.and_then(|known| {
+            known.keep(KnownCommit {
+                revision,
+                path,
+                rules,
+                tree,
+            })
+        });
+        Ok(answer)
     }
 
-    fn read_commit(
+    /// Returns what a commit desires, if it was read before: git is not asked.
+    pub(super) fn known_tree(&self, revision: &Revision, rules: &Rules) -> Option<Answer> {
+        Some(self.known_commit(revision, rules)?.tree.answer())
+    }
+
+    fn known_commit(&self, revision: &Revision, rules: &Rules) -> Option<Arc<KnownCommit>> {
+        let nearest = self.known.as_ref()?.nearest(revision, &self.options.path, rules);
+        nearest.filter(|known| known.revision == *revision)
+    }
+
+    /// Returns only the tree files that write to these top-level znodes, if the commit was read before.
+    pub fn writers<'t>(
         &mut self,
         revision: &Revision,
-        rules: &Arc<Rules>,
-        progress: &Arc<Progress>,
-        expected: &Arc<ExpectedChildren>,
-    ) -> Result<Answer, Failure> {
-        let mut reader = ChunkReader::new(Arc::clone(rules), Arc::clone(progress), Arc::clone(expected));
-        if let Some(known) = &self.known {
-            reader = reader.knowing(Arc::clone(known));
-        }
-        let mut sink = SettingsApart::new(&mut reader);
-        let limits = self.limits.clone();
-        let unread = self
-            .mirror_with(revision)?
-            .read_into(revision, &limits, &mut sink)
-            .map_err(failure)?;
-        let settings = sink.into_settings();
-        let (mut names, mut desired, settings) = match reader.finish() {
-            Some((names, desired)) => (names, desired, settings_of(settings, revision)?),
-            // Read them again, the settings too: git printed nothing if the files can't be read in chunks.
-            None => {
-                let (files, settings) = self.read(revision)?;
-                let with_values = self.with_file_values(revision, files.iter(), rules)?;
-                if with_values.is_none() && settings.mounts.is_empty() && rules.mounts.is_empty() {
-                    let protect = settings.protect;
-                    return Ok(Answer::Files { files, protect });
-                }
-                match parsed(files, with_values.as_ref().unwrap_or(rules)) {
-                    Ok((names, desired)) => (names, desired, settings),
-                    Err(diagnostics) => return Ok(Answer::Invalid(diagnostics)),
-                }
-            }
-        };
-        let RepositorySettings { protect, mounts } = settings;
-        if !mounts.is_empty() || !rules.mounts.is_empty() {
-            let configured = rules.mounts.iter().map(Declared::configured);
-            let mounts: Vec<Declared> = mounts.into_iter().chain(configured).collect();
-            let mounted = mounts.iter().map(|declared| &declared.mount.from);
-            names = names.iter().chain(mounted).cloned().collect();
-            desired = match self.mount(revision, desired, mounts, rules)? {
-                Ok(desired) => desired,
-                Err(diagnostics) => return Ok(Answer::Invalid(diagnostics)),
-            };
-            expected.add(Outline::new(&desired.tree));
-        }
-        Ok(Answer::Desired {
-            names,
-            desired: Box::new(desired),
-            protect,
-            unread,
-        })
+        rules: &Rules,
+        tops: impl Iterator<Item = &'t str>,
+    ) -> Option<Vec<SourceFile>> {
+        let (known, limits) = (self.known_commit(revision, rules)?, self.limits.clone());
+        let places = known.tree.index.as_ref()?.writers(tops).into_iter();
+        let entries = places.map(|place| Entry::clone(&known.tree.listing.files[place]));
+        self.mirror().ok()?.contents(revision, entries.collect(), &limits)
     }
 
     /// Returns the rules with the files that values of these tree files of a commit name, if any are named.
@@ -311,10 +307,6 @@ impl RepositorySource {
         Ok(
             match self.read_desired(revision, rules, &Arc::default(), &Arc::default())? {
                 Answer::Desired { desired, .. } => Some(*desired),
-                Answer::Files { files, .. } => {
-                    let files: Vec<_> = files.into_iter().map(Arc::new).collect();
-                    layer::read(&files, rules).0
-                }
                 _ => None,
             },
         )
@@ -397,41 +389,6 @@ impl RepositorySource {
     /// Entries that are not regular files, limits, a mirror that cannot be read, invalid settings.
     pub fn read(&mut self, revision: &Revision) -> Result<(Vec<SourceFile>, RepositorySettings), Failure> {
         let limits = self.limits.clone();
-        let files = self
-            .mirror_with(revision)?
-            .read(revision, &limits)
-            .map_err(failure)?;
-        let is_settings = |file: &SourceFile| is_settings_file(file.name.as_bytes());
-        let (settings, files) = files.into_iter().partition(is_settings);
-        Ok((files, settings_of(settings, revision)?))
+        complete_files(self.mirror_with(revision)?, revision, &limits)
     }
-}
-
-/// Returns the names of files and what they desire together, or what is wrong with them.
-fn parsed(files: Vec<SourceFile>, rules: &Rules) -> Result<(Arc<[String]>, DesiredTree), Vec<Diagnostic>> {
-    let names = files.iter().map(|file| file.name.clone()).collect();
-    let files: Vec<_> = files.into_iter().map(Arc::new).collect();
-    match layer::read(&files, rules) {
-        (Some(desired), diagnostics) if diagnostics.is_empty() => Ok((names, desired)),
-        (_, diagnostics) => Err(diagnostics),
-    }
-}
-
-/// Returns git's error as an operation reports it.
-pub fn failure(error: GitError) -> Failure {
-    let mut message = error.to_string();
-    let mut cause = std::error::Error::source(&error);
-    while let Some(inner) = cause {
-        message.push_str(&format!(": {}", printable(&inner.to_string())));
-        cause = inner.source();
-    }
-    if matches!(error, GitError::Interrupted) {
-        return Failure::interrupted();
-    }
-    let failure = Failure::new(message).with_code(error.code());
-    let failure = match error.hint() {
-        Some(hint) => failure.with_hint(hint),
-        None => failure,
-    };
-    failure.with_cause(error)
 }

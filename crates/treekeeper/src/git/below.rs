@@ -66,6 +66,13 @@ impl<'a> OfCommit<'a> {
     }
 }
 
+impl Mirror {
+    /// Returns how many bytes were read through [`OfCommit`] since this was asked last.
+    pub fn take_bytes_below(&mut self) -> u64 {
+        std::mem::take(&mut self.bytes_below)
+    }
+}
+
 impl Below for OfCommit<'_> {
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
         let above = self.mirror.directory.join("/");
@@ -120,6 +127,7 @@ impl Below for OfCommit<'_> {
 
     fn read(&mut self, files: Vec<Entry>, sink: &mut dyn FileSink) -> Result<(), GitError> {
         check_sum(&files, self.limits)?;
+        self.mirror.bytes_below += files.iter().filter_map(|entry| entry.bytes).sum::<u64>();
         let sink = RefCell::new(sink);
         let kept = std::mem::take(&mut self.kept);
         self.mirror

@@ -1,7 +1,5 @@
 //! The bytes of files: of one git process, and of what is kept beside the mirror.
 
-use treekeeper_core::model::SharedBytes;
-
 use super::error::GitError;
 use super::file_sink::FileSink;
 use super::kept_blobs::{KEPT_BLOBS, KeptBlobs};
@@ -36,22 +34,6 @@ impl Mirror {
         if !sink.begin(&list) {
             return Ok(());
         }
-        let mut places: Vec<usize> = (0..files.len()).collect();
-        places.retain(|place| !sink.knows(*place, &files[*place].id));
-        if places.len() == files.len() {
-            return self.unknown_blobs(files, kept, sink);
-        }
-        let files: Vec<_> = places.iter().map(|place| files[*place].clone()).collect();
-        self.unknown_blobs(&files, kept, &mut Unknown { places, sink })
-    }
-
-    /// Passes on the blobs of these files, from beside the mirror or from git.
-    fn unknown_blobs(
-        &self,
-        files: &[Entry],
-        kept: &KeptBlobs,
-        sink: &mut dyn FileSink,
-    ) -> Result<(), GitError> {
         let mut all = kept.complete(files, sink);
         let missing = all.missing();
         if !missing.is_empty() {
@@ -124,27 +106,6 @@ impl Mirror {
 fn ids<'e>(files: impl Iterator<Item = &'e Entry>) -> Input {
     let lines: String = files.map(|entry| format!("{}\n", entry.id)).collect();
     Input::Bytes(lines.into_bytes())
-}
-
-/// Passes on the files that a sink does not know.
-struct Unknown<'a> {
-    /// The place of each among all files.
-    places: Vec<usize>,
-    sink: &'a mut dyn FileSink,
-}
-
-impl FileSink for Unknown<'_> {
-    fn begin(&mut self, _files: &[(&str, usize)]) -> bool {
-        true
-    }
-
-    fn take(&mut self, file: usize, bytes: &[u8]) {
-        self.sink.take(self.places[file], bytes);
-    }
-
-    fn share(&mut self, file: usize, bytes: SharedBytes) {
-        self.sink.share(self.places[file], bytes);
-    }
 }
 
 /// Parses the output of `cat-file --batch`, whose headers are all known in advance.

@@ -2,19 +2,11 @@
 
 use treekeeper_core::model::SharedBytes;
 
-use super::object_id::ObjectId;
-
 /// Receives the bytes of files as git prints them.
 pub trait FileSink {
     /// Announces the names and sizes of all files, in order; returns whether their bytes are wanted. Called
     /// again if a damaged mirror was recreated: discard everything received before.
     fn begin(&mut self, files: &[(&str, usize)]) -> bool;
-
-    /// Returns whether the bytes of a file with this id are known, so that they need not be read. Asked of every file
-    /// after `begin`.
-    fn knows(&mut self, _file: usize, _id: &ObjectId) -> bool {
-        false
-    }
 
     /// Receives the next bytes of a file.
     fn take(&mut self, file: usize, bytes: &[u8]);

@@ -93,7 +93,8 @@ impl KeptBlobs {
         let lacks = |file: &usize| files[*file].kept.is_none();
         let missing: Vec<usize> = (0..files.len()).filter(lacks).collect();
         let total: u64 = files.iter().map(|entry| entry.bytes.unwrap_or(0)).sum();
-        let is_kept = files.len() >= FILES_MIN && total <= BYTES_MAX;
+        let has_place = self.path.file_name().is_some();
+        let is_kept = has_place && files.len() >= FILES_MIN && total <= BYTES_MAX;
         let is_stale = is_kept && missing.len() > files.len() / MISSING_SHARE;
         Complete {
             kept: self,

@@ -1,7 +1,7 @@
-//! A `git cat-file` that stays and prints one object after another: starting a git takes longer than all else that a
-//! small change costs.
+//! Gits that stay and answer one question after another: starting a git takes longer than all else that a small change
+//! costs.
 //!
-//! Nothing depends on it: what it doesn't answer at once is asked of a git of its own.
+//! Nothing depends on them: what they don't answer at once is asked of a git of its own.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -13,19 +13,24 @@ use super::object_id::ObjectId;
 use super::pipes::{Event, Pipes};
 use super::process::{Invocation, Runner, kill_group};
 
-/// Its arguments: it prints nothing until it reads `flush`.
-pub(super) const ARGUMENTS: [&str; 3] = ["cat-file", "--batch-command", "--buffer"];
 /// How long it may be silent until it is given up.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How often a silent one is checked.
 const POLL: Duration = Duration::from_millis(50);
 
-/// The process, for operations that follow each other; the first question starts it.
+/// The processes of one mirror, for operations that follow each other.
 #[derive(Debug, Default)]
-pub struct CatFile {
-    state: Mutex<State>,
+pub struct LastingGits {
+    pub(super) cat_file: LastingGit,
+    pub(super) diff_tree: LastingGit,
     /// The sizes of the files that were listed last: an object never changes.
     sizes: Mutex<HashMap<ObjectId, u64>>,
+}
+
+/// One process; the first question starts it.
+#[derive(Debug, Default)]
+pub(super) struct LastingGit {
+    state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +50,7 @@ struct Process {
     has_answered: bool,
 }
 
-impl CatFile {
+impl LastingGit {
     /// Returns what git prints in answer to `question`, up to where it `is_complete`; at most `invocation` allows.
     pub(super) fn ask(
         &self,
@@ -54,7 +59,7 @@ impl CatFile {
         question: String,
         is_complete: impl Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
-        let question = format!("{question}flush\n").into_bytes();
+        let question = question.into_bytes();
         let mut state = locked(&self.state);
         let mut process = match std::mem::replace(&mut *state, State::Useless) {
             State::Useless => return None,
@@ -65,14 +70,16 @@ impl CatFile {
             State::Running(_) | State::Idle => Process::start(runner, invocation, question)?,
         };
         let answer = process.answer(runner, invocation.stdout_bytes_max, is_complete);
-        *state = match (&answer, process.has_answered) {
+        *state = match (&answer, process.has_answered || runner.is_halted()) {
             (Some(_), _) => State::Running(process),
             (None, true) => State::Idle,
             (None, false) => State::Useless,
         };
         answer
     }
+}
 
+impl LastingGits {
     /// Returns the sizes that are known, in bytes.
     pub(super) fn sizes(&self) -> MutexGuard<'_, HashMap<ObjectId, u64>> {
         locked(&self.sizes)
@@ -107,6 +114,7 @@ impl Process {
         while !is_complete(&answer) {
             match self.pipes.next(POLL).ok()? {
                 Event::Stdout(bytes) => {
+                    self.has_answered = true;
                     answer.extend_from_slice(bytes);
                     spoke = Instant::now();
                 }
@@ -117,7 +125,6 @@ impl Process {
                 return None;
             }
         }
-        self.has_answered = true;
         Some(answer)
     }
 }

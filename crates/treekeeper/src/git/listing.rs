@@ -30,7 +30,7 @@ impl Entry {
     }
 
     /// Returns the name; nothing if it isn't UTF-8, as that of no file is that is read.
-    pub(super) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         std::str::from_utf8(&self.name).unwrap_or_default()
     }
 }
@@ -105,7 +105,7 @@ fn parse_entry(line: &[u8], sizes: Sizes) -> Option<Entry> {
     })
 }
 
-fn kind_of(mode: &str) -> EntryKind {
+pub(super) fn kind_of(mode: &str) -> EntryKind {
     match mode {
         "100644" | "100755" | "100664" => EntryKind::File,
         "120000" => EntryKind::Symlink,

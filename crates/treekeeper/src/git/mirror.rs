@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use treekeeper_core::model::Revision;
 
-use super::cat_file::CatFile;
 use super::complaint::is_disk_full;
 use super::error::GitError;
+use super::lasting::LastingGits;
 use super::listing::{Entry, checked_directories};
 use super::options::GitOptions;
 use super::place::{Hold, Lock, Place};
@@ -50,8 +50,10 @@ pub struct Mirror {
     /// The directories of the tree files, named from there on.
     pub(super) layers: Vec<Vec<String>>,
     pub(super) runner: Runner,
-    /// A git that stays, where operations follow each other.
-    pub(super) cat_file: Option<Arc<CatFile>>,
+    /// Gits that stay, where operations follow each other.
+    pub(super) lasting: Option<Arc<LastingGits>>,
+    /// Bytes of mounted files and of values that were read.
+    pub(super) bytes_below: u64,
     fetched: Option<Fetched>,
     /// The remote's refs from the last [`Mirror::look`], for the fetch that follows.
     pub(super) looked: Option<Remote>,
@@ -95,7 +97,8 @@ impl Mirror {
             directory,
             layers,
             runner,
-            cat_file: None,
+            lasting: None,
+            bytes_below: 0,
             fetched: None,
             looked: None,
             entries: None,
@@ -104,10 +107,10 @@ impl Mirror {
         })
     }
 
-    /// Makes it ask `cat_file` for what is small.
-    pub fn asking(self, cat_file: Arc<CatFile>) -> Mirror {
+    /// Makes it ask `lasting` for what is small.
+    pub fn asking(self, lasting: Arc<LastingGits>) -> Mirror {
         Mirror {
-            cat_file: Some(cat_file),
+            lasting: Some(lasting),
             ..self
         }
     }

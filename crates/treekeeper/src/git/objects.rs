@@ -4,7 +4,7 @@
 
 use treekeeper_core::model::Revision;
 
-use super::cat_file;
+use super::lasting::LastingGit;
 use super::listing::{Entry, Sizes, parse_tree};
 use super::mirror::{Mirror, local};
 use super::object_id::{ObjectId, is_object};
@@ -13,7 +13,7 @@ use super::process::Input;
 /// The most that is printed in answer to one question, in bytes.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// So many blobs are printed one by one, if one answer could hold them all; git prints more while they are taken.
-const BLOBS_MAX: usize = 64;
+pub(super) const BLOBS_MAX: usize = 64;
 /// How many commits are looked at one by one.
 const COMMITS_MAX: usize = 64;
 
@@ -26,7 +26,7 @@ pub(super) struct Object {
 impl Mirror {
     /// Returns the object with this id, or with another name.
     pub(super) fn object(&self, name: &str) -> Option<Object> {
-        let mut bytes = self.ask(format!("contents {name}\n"), |printed| {
+        let mut bytes = self.cat_file(format!("contents {name}\n"), |printed| {
             match Header::of(printed) {
                 Some(header) => printed.len() > header.start + header.bytes,
                 // What isn't there has a line without a size.
@@ -62,7 +62,7 @@ impl Mirror {
 
     /// Notes the sizes of files; git is asked for those that were not listed before.
     fn measure(&self, entries: &mut [Entry]) -> Option<()> {
-        let mut known = self.cat_file.as_ref()?.sizes();
+        let mut known = self.lasting.as_ref()?.sizes();
         let files = entries.iter_mut().filter(|entry| entry.is_file());
         let mut new = Vec::new();
         for entry in files {
@@ -76,7 +76,7 @@ impl Mirror {
         }
         let question = new.iter().map(|entry| format!("info {}\n", entry.id)).collect();
         let lines = |printed: &[u8]| printed.iter().filter(|byte| **byte == b'\n').count();
-        let printed = self.ask(question, |printed| lines(printed) == new.len())?;
+        let printed = self.cat_file(question, |printed| lines(printed) == new.len())?;
         let mut rest = printed.as_slice();
         for entry in new {
             let header = Header::of(rest)?;
@@ -113,11 +113,25 @@ impl Mirror {
         }
     }
 
-    fn ask(&self, question: String, is_complete: impl Fn(&[u8]) -> bool) -> Option<Vec<u8>> {
-        let cat_file = self.cat_file.as_ref()?;
-        let mut invocation = local(Some(self.place.mirror()), cat_file::ARGUMENTS, Input::Empty);
+    fn cat_file(&self, question: String, is_complete: impl Fn(&[u8]) -> bool) -> Option<Vec<u8>> {
+        let (git, arguments) = (
+            &self.lasting.as_ref()?.cat_file,
+            ["cat-file", "--batch-command", "--buffer"],
+        );
+        self.ask(git, &arguments, question + "flush\n", is_complete)
+    }
+
+    /// Returns the answer of a git that stays, which is started with these arguments.
+    pub(super) fn ask(
+        &self,
+        git: &LastingGit,
+        arguments: &[&str],
+        question: String,
+        is_complete: impl Fn(&[u8]) -> bool,
+    ) -> Option<Vec<u8>> {
+        let mut invocation = local(Some(self.place.mirror()), arguments, Input::Empty);
         invocation.stdout_bytes_max = ANSWER_BYTES_MAX;
-        cat_file.ask(&self.runner, &invocation, question, is_complete)
+        git.ask(&self.runner, &invocation, question, is_complete)
     }
 }
 

@@ -82,7 +82,7 @@ impl Place {
         let older = known.iter().filter(|known| !commits.contains(known));
         let all = commits.iter().copied().chain(older).take(NEEDED_MAX);
         let text: String = all.map(|commit| format!("{commit}\n")).collect();
-        let _ = fs::write(self.beside("needed"), text);
+        self.note("needed", &text);
     }
 
     fn needed(&self) -> Vec<Revision> {

@@ -5,7 +5,7 @@
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -211,7 +211,22 @@ impl Place {
 
     /// Remembers where a branch of the remote is; the empty name is its HEAD. Failure costs only what `last_tip` tells.
     pub(crate) fn note_tip(&self, branch: &str, tip: &Revision) {
-        let _ = fs::write(self.beside("tip"), format!("{tip} {branch}"));
+        self.note("tip", &format!("{tip} {branch}"));
+    }
+
+    /// Writes a small file beside the mirror, if that is possible.
+    pub(super) fn note(&self, extension: &str, text: &str) {
+        // Not emptied first: ext4 would write it to the disk when it is closed (`auto_da_alloc`).
+        let mut options = File::options();
+        let file = options
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(self.beside(extension));
+        let _ = file.and_then(|file| {
+            file.write_all_at(text.as_bytes(), 0)?;
+            file.set_len(text.len() as u64)
+        });
     }
 
     /// Returns where a branch of the remote was, and when that was asked.

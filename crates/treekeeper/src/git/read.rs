@@ -22,6 +22,15 @@ use super::text::{escape, escape_bytes};
 /// The repository's own settings, an optional file beside the tree files.
 pub const SETTINGS_FILE: &str = "treekeeper.toml";
 
+/// What is in the directories of the tree files.
+#[derive(Clone, Debug)]
+pub struct TreeFiles {
+    /// Tree files and settings, with their sizes, in the order in which they are read.
+    pub files: Vec<Entry>,
+    /// Names that are almost those of tree files, and are not read; safe to print.
+    pub unread: Vec<String>,
+}
+
 impl Mirror {
     /// Returns the tree files directly in the configured directory at `revision`: `.zk` files first, then
     /// `.zkx`, each sorted by bytes; and the settings file, if there is one.
@@ -34,38 +43,42 @@ impl Mirror {
     }
 
     /// Streams the same files to `sink`. They are verified only once this returns successfully.
-    ///
-    /// Returns the names beside them that are almost those of tree files, and were not read.
     pub fn read_into(
         &mut self,
         revision: &Revision,
         limits: &ReadLimits,
         sink: &mut dyn FileSink,
-    ) -> Result<Vec<String>, GitError> {
+    ) -> Result<TreeFiles, GitError> {
         let sink = RefCell::new(sink);
         self.repairing(|mirror| {
-            let entries = match mirror.known_entries(revision) {
-                Some(entries) => entries,
-                None => mirror.tree_entries(revision)?,
-            };
-            let unread = entries.iter().filter(|entry| is_almost_tree_file(&entry.name));
-            let unread = unread.map(|entry| escape_bytes(&entry.name)).collect();
-            let mut files = mirror.tree_files(entries, limits)?;
-            let layers = mirror.layers.iter().map(|layer| layer.join("/")).collect();
-            let layers = Layers::of(layers);
-            files.sort_by(|one, other| {
-                let (one, other) = (one.text(), other.text());
-                let order = layers.rank(one).cmp(&layers.rank(other));
-                order.then_with(|| by_layer(one, other))
-            });
+            let listed = mirror.list_tree_files(revision, limits)?;
+            let mut files = listed.files.clone();
             let mut kept = match files.len() >= FILES_MIN {
                 true => KeptBlobs::open(mirror.place.mirror()),
                 false => KeptBlobs::unread(mirror.place.mirror()),
             };
             kept.find_all(&mut files);
             mirror.blobs(&files, &kept, &mut **sink.borrow_mut())?;
-            Ok(unread)
+            Ok(listed)
         })
+    }
+
+    /// Lists the same files, and checks their kinds and sizes.
+    pub fn list_tree_files(&self, revision: &Revision, limits: &ReadLimits) -> Result<TreeFiles, GitError> {
+        let entries = match self.known_entries(revision) {
+            Some(entries) => entries,
+            None => self.tree_entries(revision)?,
+        };
+        let unread = entries.iter().filter(|entry| is_almost_tree_file(&entry.name));
+        let unread = unread.map(|entry| escape_bytes(&entry.name)).collect();
+        let mut files = self.tree_files(entries, limits)?;
+        let layers = Layers::of(self.layers.iter().map(|layer| layer.join("/")).collect());
+        files.sort_by(|one, other| {
+            let (one, other) = (one.text(), other.text());
+            let order = layers.rank(one).cmp(&layers.rank(other));
+            order.then_with(|| by_layer(one, other))
+        });
+        Ok(TreeFiles { files, unread })
     }
 
     /// Ensures that a commit of the remote is in the mirror, fetching it if necessary.

@@ -35,6 +35,7 @@ use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::access::Tokens;
 
@@ -123,7 +124,12 @@ impl Site {
 /// Serves until `cancel` is cancelled. Connections that are open then are closed.
 pub async fn serve(listener: TcpListener, site: Site, cancel: &CancellationToken) {
     let site = Arc::new(site);
-    accept(listener, &site, cancel).await;
+    let (own, cancel) = (Arc::clone(&site), cancel.clone());
+    // A task of its own: the caller's thread compares entire trees, and no connection is to wait for that.
+    let accepting = tokio::spawn(async move { accept(listener, &own, &cancel).await });
+    if let Err(Ok(panic)) = accepting.await.map_err(JoinError::try_into_panic) {
+        std::panic::resume_unwind(panic);
+    }
     site.reader().close().await;
 }
 
@@ -140,6 +146,8 @@ async fn accept(listener: TcpListener, site: &Arc<Site>, cancel: &CancellationTo
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
         };
+        // Events are small writes, each of which is wanted at once.
+        let _ = stream.set_nodelay(true);
         let Ok(place) = Arc::clone(&places).acquire_owned().await else {
             return;
         };

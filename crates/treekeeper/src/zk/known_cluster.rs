@@ -72,9 +72,7 @@ impl KnownCluster {
         let expected = ExpectedChildren::default();
         let mut before: Option<LiveTree> = None;
         for _ in 0..LOOKS_MAX {
-            let live = self
-                .live
-                .observe(session, scope, ReadMethod::Batched, &expected, None);
+            let live = self.live.observe(session, scope, ReadMethod::Batched, &expected);
             let Some(live) = live.await? else {
                 return Ok(None);
             };

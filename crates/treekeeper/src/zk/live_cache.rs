@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use treekeeper_core::exchange::{TreeCache, share_data};
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
+use treekeeper_core::exchange::TreeCache;
+use treekeeper_core::model::{LiveNode, LiveTree, Tree, Zxid};
 use treekeeper_core::operation::Scope;
 
 use super::tree_watch::TreeWatch;
@@ -30,17 +30,19 @@ impl LiveCache {
     }
 
     /// Forgets everything that was read longer ago than this: a server's mistake must not last.
-    pub fn rescan(&mut self, after: Duration) {
-        if self.since.take_if(|since| since.elapsed() >= after).is_some() {
+    /// Returns whether it did.
+    pub fn rescan(&mut self, after: Duration) -> bool {
+        let is_due = self.since.take_if(|since| since.elapsed() >= after).is_some();
+        if is_due {
             self.cache.forget();
         }
+        is_due
     }
 
     /// Reads `scope`; what may not be read is in the tree unread, and there may be more in it than was asked for. `None` if
     /// the servers report no changes, or everything was forgotten meanwhile: then it must be read without a cache.
     ///
-    /// It shows everything that was written before the last reply on this session. Most of the tree is as `desired`, and
-    /// has its data in common with it.
+    /// It shows everything that was written before the last reply on this session.
     ///
     /// # Errors
     /// A lost session, the request deadline.
@@ -50,7 +52,6 @@ impl LiveCache {
         scope: &Scope,
         method: ReadMethod,
         expected: &ExpectedChildren,
-        desired: Option<&DesiredTree>,
     ) -> Result<Option<LiveTree>, ZkError> {
         if !self.watches(session, scope).await {
             return Ok(None);
@@ -60,10 +61,7 @@ impl LiveCache {
         }
         let missing = self.cache.missing(scope);
         let empty = Tree::new(LiveNode::unread());
-        let mut read = observe_more(session, empty, &missing.scope, method, expected).await?;
-        if let Some(desired) = desired {
-            share_data(&mut read, &desired.tree);
-        }
+        let read = observe_more(session, empty, &missing.scope, method, expected).await?;
         Ok(self.cache.take(missing, &read))
     }
 

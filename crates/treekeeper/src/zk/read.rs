@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use treekeeper_core::exchange::{Batch, Expected, Found, ReadLimits, ReadMethod, TreeReader, What};
-use treekeeper_core::model::{ChunkBuilder, LiveNode, LiveTree, Outline, Tree, ZnodePath};
+use treekeeper_core::model::{ChunkBuilder, DesiredNode, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::{OpFault, Scope};
 use zookeeper_client::{Error, MultiReadResult};
 
@@ -17,9 +17,14 @@ use super::{Session, ZkError};
 pub struct ExpectedChildren(Mutex<Expected>);
 
 impl ExpectedChildren {
-    /// Adds everything below the root of `outline`.
-    pub fn add(&self, outline: Outline) {
-        self.lock().add(outline);
+    /// Adds a part of the tree, unless all of it is known.
+    pub fn add(&self, part: &Tree<DesiredNode>) {
+        self.lock().add(part);
+    }
+
+    /// Expects exactly this tree from now on.
+    pub fn complete(&self, tree: &Tree<DesiredNode>) {
+        *self.lock() = Expected::of(tree);
     }
 
     /// Removes everything.

@@ -3,9 +3,8 @@
 //! The client hands a report over before the reply to any request that the server answered after it. So once a reply is
 //! here, [`TreeWatch::reports`] knows of everything that was written before it: nothing waits in a task.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::future::Future;
-use std::iter;
 use std::mem;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,7 +13,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use treekeeper_core::model::ZnodePath;
+use treekeeper_core::model::{Subtrees, ZnodePath};
 use zookeeper_client::{AddWatchMode, EventType, PersistentWatcher};
 
 use super::{Session, ZkError};
@@ -42,7 +41,7 @@ impl Reports {
 /// Watches that end with it.
 #[derive(Default)]
 pub struct TreeWatch {
-    roots: HashSet<ZnodePath>,
+    roots: Subtrees,
     shared: Arc<Shared>,
     /// Takes reports while nobody asks, so that they don't pile up in the client.
     collecting: JoinSet<()>,
@@ -94,7 +93,7 @@ impl TreeWatch {
     /// # Errors
     /// A server that has no such watches, a lost session.
     pub async fn add(&mut self, session: &Session, roots: &[ZnodePath]) -> Result<(), ZkError> {
-        let new: Vec<&ZnodePath> = roots.iter().filter(|root| !self.covers(root)).collect();
+        let new = self.roots.lacking(roots);
         if new.is_empty() {
             return Ok(());
         }
@@ -118,7 +117,7 @@ impl TreeWatch {
             woken.wake();
         }
         drop(watches);
-        self.roots.extend(new.into_iter().cloned());
+        self.roots.extend(new);
         if self.collecting.is_empty() {
             let shared = Arc::clone(&self.shared);
             self.collecting.spawn(async move {
@@ -129,12 +128,6 @@ impl TreeWatch {
             });
         }
         Ok(())
-    }
-
-    /// Returns whether what is written at `path` and below is reported.
-    fn covers(&self, path: &ZnodePath) -> bool {
-        let mut above = iter::successors(path.parent(), ZnodePath::parent);
-        self.roots.contains(path) || above.any(|path| self.roots.contains(&path))
     }
 
     /// Waits until something is written that [`TreeWatch::reports`] has not returned.

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use treekeeper::zk::{ExpectedChildren, ReadMethod, Session, SessionOptions, observe_more};
-use treekeeper_core::model::{LiveNode, LiveTree, Outline, Tree, ZnodePath};
+use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::Scope;
 
 use crate::support::other_client::OtherClient;
@@ -67,7 +67,7 @@ fn hints(paths: &[String]) -> ExpectedChildren {
         }
     }
     let hints = ExpectedChildren::default();
-    hints.add(Outline::new(&tree));
+    hints.add(&tree.map(|_| Default::default()));
     hints
 }
 

@@ -199,28 +199,6 @@ fn what_was_to_be_read_and_was_not_is_read_next_time() {
 }
 
 #[test]
-fn sharing_data_changes_nothing_that_is_seen() {
-    let mut server = Server::default();
-    for names in [&[1_u8][..], &[1, 1], &[1, 2], &[2]] {
-        server.edit(&path(names), false);
-    }
-    let scope = Scope {
-        subtrees: vec![path(&[1]), path(&[2])],
-        nodes: Vec::new(),
-    };
-    let mut read = Tree::new(LiveNode::unread());
-    server.read(&scope, &mut read, 0..usize::MAX);
-    let node = |data: &str| DesiredNode {
-        data: data.as_bytes().into(),
-    };
-    let mut desired = Tree::new(node(""));
-    let top = desired.add(desired.root(), "n1", node("1"));
-    desired.add(top, "n1", node("another"));
-    share_data(&mut read, &desired);
-    assert_eq!(paths(&read, &scope), server.paths(&scope));
-}
-
-#[test]
 fn what_was_asked_before_reports_were_lost_is_no_answer_after_it() {
     let (mut cache, scope) = (TreeCache::default(), Scope::default());
     let missing = cache.missing(&scope);

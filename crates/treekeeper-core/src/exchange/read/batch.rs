@@ -1,6 +1,7 @@
 //! One request for many znodes, with their paths spelled out, so that a lost request can be rebuilt.
 
 use super::expected::ExpectedNode;
+use crate::exchange::Found;
 use crate::model::{LiveTree, NodeId};
 
 /// A read still to be done.
@@ -101,6 +102,25 @@ impl Batch {
     /// Returns the path of the first read.
     pub fn first_path(&self) -> &str {
         self.path(0)
+    }
+
+    /// Makes answers refer to the expected data where both are the same bytes, so that memory has them once.
+    pub(super) fn share_data(&self, found: &mut [Found]) {
+        let (mut shared, mut others) = (0, Vec::new());
+        for (pending, found) in self.pending.iter().zip(found) {
+            match (found, &pending.expected) {
+                (Found::Data(data, _), Some(expected)) if data == expected.data() => {
+                    shared += data.len();
+                    *data = expected.data().clone();
+                }
+                (Found::Data(data, _), _) => others.push(data),
+                _ => {}
+            }
+        }
+        // A few that differ would keep the entire reply in memory.
+        if others.iter().map(|data| data.len()).sum::<usize>() < shared {
+            others.into_iter().for_each(|data| *data = data.as_slice().into());
+        }
     }
 
     pub(super) fn into_pending(self) -> Vec<Pending> {

@@ -196,7 +196,10 @@ impl TreeReader {
     /// Takes the next read from the queues.
     fn next_read(&mut self, expected: &Expected) -> Option<Pending> {
         loop {
-            if let Some(pending) = self.pending.pop_front() {
+            if let Some(mut pending) = self.pending.pop_front() {
+                pending.expected = pending
+                    .expected
+                    .or_else(|| expected.find(&self.tree, pending.node));
                 return Some(pending);
             }
             let Below {
@@ -246,7 +249,7 @@ impl TreeReader {
     ///
     /// # Errors
     /// Something the server refuses, or an answer that does not match.
-    pub fn take(&mut self, batch: Batch, found: Vec<Found>, took: Duration) -> Result<(), Fault> {
+    pub fn take(&mut self, batch: Batch, mut found: Vec<Found>, took: Duration) -> Result<(), Fault> {
         if found.len() != batch.len() {
             return Err(Fault::Unexpected {
                 action: "reading",
@@ -262,6 +265,7 @@ impl TreeReader {
                 return Err(Fault::refused("reading", batch.path(place), cause.clone()));
             }
         }
+        batch.share_data(&mut found);
         for (pending, found) in batch.into_pending().into_iter().zip(found) {
             self.put(pending, found);
         }

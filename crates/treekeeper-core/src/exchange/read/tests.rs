@@ -75,7 +75,7 @@ fn expected(paths: &[&str]) -> Expected {
         }
     }
     let mut expected = Expected::default();
-    expected.add(crate::model::Outline::new(&tree));
+    expected.add(&tree.map(|_| Default::default()));
     expected
 }
 
@@ -173,4 +173,24 @@ fn an_old_server_is_asked_for_one_thing_after_the_other() {
         reader.take(batch, found, Duration::ZERO).unwrap();
     }
     assert_eq!(reader.finish().len(), TREE.len());
+}
+
+#[test]
+fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
+    let node = |data: &str| crate::model::DesiredNode {
+        data: data.as_bytes().into(),
+    };
+    let desired = Tree::of_children(node(""), &[("a", 0), ("b", 0)], [node("same"), node("x")]).unwrap();
+    let (scope, tree) = (Scope::of_roots(["a", "b"]), Tree::new(LiveNode::unread()));
+    let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default());
+    let batch = reader.next(0, &Expected::of(&desired)).unwrap();
+    let found = ["same", "y"].map(|data| Found::Data(node(data).data, Stat::default()));
+    reader.take(batch, found.into(), Duration::ZERO).unwrap();
+    let live = reader.finish();
+    let read: Vec<_> = live.walk().map(|id| &live.content(id).data[..]).collect();
+    assert_eq!(read, [&b"same"[..], b"y"]);
+    assert_eq!(
+        read[0].as_ptr(),
+        desired.content(desired.walk().next().unwrap()).data.as_ptr()
+    );
 }

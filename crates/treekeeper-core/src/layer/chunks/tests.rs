@@ -53,7 +53,7 @@ const LINES: [&str; 40] = [
 ];
 
 /// Returns texts that are mostly valid: the first line is a node, and errors are rare.
-fn texts() -> impl Strategy<Value = String> {
+pub(in crate::layer) fn texts() -> impl Strategy<Value = String> {
     let content = prop_oneof![
         6 => prop::sample::select(&LINES[..6]),
         12 => prop::sample::select(&LINES[10..28]),
@@ -81,7 +81,7 @@ fn texts() -> impl Strategy<Value = String> {
     })
 }
 
-fn rules() -> impl Strategy<Value = Rules> {
+pub(in crate::layer) fn rules() -> impl Strategy<Value = Rules> {
     let small = |of: usize| prop_oneof![3 => Just(100_000), 1 => 0..of];
     (small(4), small(12), small(8), small(60), small(8), any::<bool>()).prop_map(
         |(depth, path_bytes, znodes, node_data_bytes, child_names_bytes, of_layer)| {
@@ -110,7 +110,7 @@ fn rules() -> impl Strategy<Value = Rules> {
 }
 
 /// Returns every node with its data.
-fn shown(tree: &Tree<DesiredNode>) -> Vec<String> {
+pub(in crate::layer) fn shown(tree: &Tree<DesiredNode>) -> Vec<String> {
     let node = |id| {
         let data = tree.content(id).data.escape_ascii();
         format!("{} {data}", tree.path(id))
@@ -140,7 +140,7 @@ proptest! {
         let (whole, diagnostics) = read_whole(&[Arc::new(file)], &rules);
         let whole = whole.filter(|_| diagnostics.is_empty());
         if let Some(chunk) = long {
-            prop_assert_eq!(Some(shown(&chunk.tree)), whole.map(|whole| shown(&whole.tree)));
+            prop_assert_eq!(Some(shown(&chunk.tree)), whole.map(|whole| shown(&whole.desired.tree)));
         }
     }
 }

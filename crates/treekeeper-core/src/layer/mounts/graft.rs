@@ -49,6 +49,42 @@ pub fn mount(
     }
 }
 
+/// Returns the tree after some files of a mount were `removed`, and others `written`, which have passed
+/// [`super::select`]; `None` if only all of its files can show what it becomes, or what is wrong with it.
+///
+/// The mount has the layout `files`, and no other one is at, above or below its znode.
+pub fn patch(
+    desired: DesiredTree,
+    declared: &Declared,
+    removed: &[String],
+    written: Vec<MountedFile>,
+    limits: &LayerLimits,
+) -> Option<DesiredTree> {
+    let top = desired.tree.find(&declared.mount.at)?;
+    let mut grafter = Grafter {
+        desired,
+        limits,
+        found: Vec::new(),
+    };
+    for path in removed {
+        grafter.remove(&declared.mount.at, path)?;
+    }
+    let znodes = grafter.desired.tree.len();
+    for MountedFile { path, data } in written {
+        let mut names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
+        names.pop_if(|name| *name == NODE_DATA_FILE);
+        let node = names
+            .into_iter()
+            .fold(top, |node, name| grafter.child(node, name));
+        grafter.desired.tree.content_mut(node).data = Some(data).filter(|data| !is_lfs_pointer(data))?;
+    }
+    if grafter.desired.tree.len() > znodes {
+        grafter.check(declared, top);
+    }
+    grafter.desired.tree.tidy();
+    grafter.found.is_empty().then_some(grafter.desired)
+}
+
 /// Joins mounts at one znode that different settings files declare, the lowest layer first.
 fn layered(mounts: Vec<(Declared, Vec<MountedFile>)>) -> Vec<(Declared, Vec<MountedFile>)> {
     let mut joined: Vec<(Declared, Vec<MountedFile>)> = Vec::with_capacity(mounts.len());
@@ -129,6 +165,18 @@ impl Grafter<'_> {
                 tree.add(parent, name, DesiredNode { data })
             }
         }
+    }
+
+    /// Takes a file out of the mount at `at`; `None` if its directory may be gone with it.
+    fn remove(&mut self, at: &ZnodePath, file: &str) -> Option<()> {
+        let tree = &mut self.desired.tree;
+        let (directory, name) = file.rsplit_once('/').unwrap_or(("", file));
+        let directory = tree.find(&at.join(directory))?;
+        match name {
+            NODE_DATA_FILE => tree.content_mut(directory).data = SharedBytes::default(),
+            name => tree.detach(tree.child(directory, name)?),
+        }
+        (!tree.children(directory).is_empty()).then_some(())
     }
 
     /// Returns the keys of a file of leaves, each as if it were a file.

@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub use export::{ExportedFiles, export_files};
-pub use graft::mount;
+pub use graft::{mount, patch};
 
 use super::LayerLimits;
 use crate::model::{Layout, Mount, SharedBytes, check_name};
@@ -70,6 +70,11 @@ impl Declared {
                 bytes: text.into_bytes(),
             }),
         }
+    }
+
+    /// Returns whether a file below it, named from there on, becomes no znode.
+    pub fn skips(&self, file: &str) -> bool {
+        self.mount.layout == Layout::Files && (self.mount.ignores(file) || is_own(self, file))
     }
 
     /// Returns whether another declaration is a layer over this one: of another directory, for the same znode.
@@ -157,7 +162,7 @@ pub fn select(
     let mut found = Vec::new();
     for (place, one) in listed.iter().enumerate() {
         let name = String::from_utf8_lossy(one.path);
-        if declared.mount.ignores(&name) || is_own(declared, &name) {
+        if declared.skips(&name) {
             continue;
         }
         match fault(declared, one, &name, limits) {

@@ -5,51 +5,6 @@ use std::sync::Arc;
 
 use super::{NodeId, OF_ROOT, Piece, ROOT, Tops, Tree, small, sort};
 
-impl<T: PartialEq> Tree<T> {
-    /// Puts the top-level nodes of the trees `new` in the places of those of `old`, unless they are equal; returns whether
-    /// they have the same names, without which nothing is changed.
-    pub fn replace_tops<'a>(
-        &mut self,
-        old: impl Iterator<Item = &'a Tree<T>>,
-        new: impl Iterator<Item = &'a Tree<T>>,
-    ) -> bool
-    where
-        T: 'a,
-    {
-        let tops = |tree: &'a Tree<T>| {
-            let tops = tree.tops.order.iter();
-            tops.map(|top| &tree.tops.pieces[*top as usize])
-        };
-        let mut names: BTreeSet<&str> = old.flat_map(tops).map(|piece| piece.name(0)).collect();
-        let new: Vec<&Arc<Piece<T>>> = new.flat_map(tops).collect();
-        let places = new.iter().map(|piece| {
-            let is_same = names.remove(piece.name(0));
-            self.top_place(piece.name(0)).ok().filter(|_| is_same)
-        });
-        let Some(places) = places.collect::<Option<Vec<usize>>>() else {
-            return false;
-        };
-        if names.is_empty() {
-            let tops = Arc::make_mut(&mut self.tops);
-            for (place, piece) in places.into_iter().zip(new) {
-                tops.replace(place, piece);
-            }
-            return true;
-        }
-        false
-    }
-}
-
-impl<T: PartialEq> Tops<T> {
-    fn replace(&mut self, place: usize, new: &Arc<Piece<T>>) {
-        let old = &mut self.pieces[self.order[place] as usize];
-        if **old != **new {
-            self.nodes = self.nodes + new.nodes.len() - old.nodes.len();
-            *old = Arc::clone(new);
-        }
-    }
-}
-
 impl<T> Tree<T> {
     /// Returns a tree of these nodes, of each its name and parent, and of their contents; `None` if two children of one
     /// node have one name. Their order does not matter.
@@ -99,6 +54,32 @@ impl<T> Tree<T> {
         Tree::of_pieces(pieces.into_iter().map(Arc::new).collect(), root)
     }
 
+    /// Replaces the top-level nodes with these names by those of `part`, which has no others; one that it lacks is removed.
+    pub fn replace_tops(&mut self, names: &BTreeSet<Box<str>>, part: &Tree<T>) {
+        let both = |name: &str| Some((self.child(ROOT, name)?, part.child(ROOT, name)?));
+        let Some(pairs) = names.iter().map(|name| both(name)).collect::<Option<Vec<_>>>() else {
+            let others = self.pieces().filter(|piece| !names.contains(piece.name(0)));
+            let mut pieces: Vec<_> = others.chain(part.pieces()).cloned().collect();
+            pieces.sort_by(|one, other| one.name(0).cmp(other.name(0)));
+            let order = (0..small(pieces.len())).collect();
+            self.tops = Arc::new(Tops::of(pieces, order));
+            return;
+        };
+        for (old, new) in pairs {
+            let (tops, new) = (
+                Arc::make_mut(&mut self.tops),
+                &part.tops.pieces[new.piece as usize],
+            );
+            let old = std::mem::replace(&mut tops.pieces[old.piece as usize], Arc::clone(new));
+            tops.nodes = tops.nodes + new.nodes.len() - old.nodes.len();
+        }
+    }
+
+    /// Returns the pieces that are in the tree, by name.
+    fn pieces(&self) -> impl Iterator<Item = &Arc<Piece<T>>> {
+        self.tops.order.iter().map(|top| &self.tops.pieces[*top as usize])
+    }
+
     /// Returns the tree of all these pieces; `None` if two have one name.
     fn of_pieces(pieces: Vec<Arc<Piece<T>>>, content: T) -> Option<Tree<T>> {
         let mut tops: Vec<u32> = (0..small(pieces.len())).collect();
@@ -117,8 +98,7 @@ impl<T> Tree<T> {
     {
         let mut pieces = Vec::with_capacity(trees.clone().map(|tree| tree.tops.order.len()).sum());
         for tree in trees {
-            let tops = tree.tops.order.iter();
-            pieces.extend(tops.map(|top| Arc::clone(&tree.tops.pieces[*top as usize])));
+            pieces.extend(tree.pieces().cloned());
         }
         Tree::of_pieces(pieces, content)
     }

@@ -25,13 +25,9 @@ impl Differ<'_> {
             deployed_roots: _,
             within,
             prune: _,
-            ownership,
+            ownership: _,
         } = self.options;
-        let is_plain = base.is_root()
-            && *trim == Trim::ByRoot
-            && live_parents.is_empty()
-            && within.is_none()
-            && ownership.is_none();
+        let is_plain = base.is_root() && *trim == Trim::ByRoot && live_parents.is_empty() && within.is_none();
         if is_plain {
             let known = self.recall(memory.compared.take());
             memory.compared = Some(Compared {
@@ -68,7 +64,8 @@ impl Differ<'_> {
             };
             let is_reached = are_same || self.reach(top, None) == equal.reach;
             let is_apart = self.mounts.are_apart(equal.reach);
-            if let Some(live) = places[equal.live].filter(|_| is_reached && !is_apart) {
+            let holds = is_reached && !is_apart && self.is_ownership_irrelevant(&equal);
+            if let Some(live) = places[equal.live].filter(|_| holds) {
                 recall.is_known[live] = true;
                 recall.equal[place] = Some(Equal { live, ..equal });
             }
@@ -119,13 +116,19 @@ impl Differ<'_> {
             Step::Both { is_same: true, .. } if self.are_leaves(desired, live) => self.count_unchanged(),
             step => self.count_losses(step),
         }
-        (self.noted() == noted).then(|| Equal {
+        let equal = (self.noted() == noted).then(|| Equal {
             live: place,
             reach,
             managed: self.plan.managed - managed,
             unchanged: self.plan.unchanged - unchanged,
             spared: self.plan.spared[spared..].to_vec(),
-        })
+        });
+        equal.filter(|equal| self.is_ownership_irrelevant(equal))
+    }
+
+    /// Returns whether it holds whoever owns the protected znodes: that decides only what is spared, and why.
+    fn is_ownership_irrelevant(&self, equal: &Equal) -> bool {
+        self.options.ownership.is_none() || equal.spared.is_empty()
     }
 
     /// Returns how much is in the plan besides what is equal and what is spared.

@@ -26,6 +26,7 @@ use crate::cli::operate::syncer;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::cli::{reply, say};
 use crate::controller::{Daemon, Handle, Note, Notice, Reader, Settings, Snapshot};
+use crate::engine::CacheClient;
 use crate::notifier::{Audience, notify};
 use crate::server::{self, Followed, HookRules, HookSecrets, Hooks, Reception, Site, Tls};
 use crate::service_manager;
@@ -170,6 +171,7 @@ struct Configured {
 /// What runs beside the daemon and follows the configuration.
 struct Running {
     handle: Handle,
+    cache: CacheClient,
     /// As it was configured: a port of 0 stays one.
     listen: SocketAddr,
     hooks: HookRules,
@@ -179,14 +181,14 @@ struct Running {
 
 impl Configured {
     /// Reads the configuration; the options override it.
-    fn read(global: &Global, options: &ServeArgs) -> Result<Configured, Problem> {
+    fn read(global: &Global, options: &ServeArgs, cache: &CacheClient) -> Result<Configured, Problem> {
         let settings = global.settings()?;
         let serve = settings.serve(options.keys())?;
         let connection = SessionOptions {
             session_timeout: serve.session_timeout,
             ..settings.connection()?
         };
-        let repository = settings.repository()?;
+        let repository = settings.repository()?.remembering();
         let followed = Followed::new(repository.branch(), repository.server_path());
         let secrets = HookSecrets::new(settings.webhook_secrets()?);
         let tokens = serve.tokens()?;
@@ -197,7 +199,12 @@ impl Configured {
             recipients: settings.recipients(&repository)?,
         };
         let syncer = syncer(&settings, connection, LockWait::default())?;
-        let reader = Reader::new(syncer.clone(), repository.clone(), settings.rules());
+        let reader = Reader::new(
+            syncer.clone(),
+            repository.clone(),
+            settings.rules(),
+            cache.clone(),
+        );
         Ok(Configured {
             listen: serve.address(&tokens)?,
             settings: Settings {
@@ -246,7 +253,8 @@ fn certificate(serve: &ServeSettings) -> Result<Option<Tls>, Problem> {
 
 /// Serves until a signal arrives.
 pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
-    let configured = Configured::read(global, options)?;
+    let (cache, borrowers) = CacheClient::new();
+    let configured = Configured::read(global, options, &cache)?;
     if options.check {
         return report_checked(global);
     }
@@ -260,6 +268,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
         reception: watch::Sender::new(configured.reception),
         audience: watch::Sender::new(configured.audience),
         handle: handle.clone(),
+        cache,
     };
     block_on_to_the_end(async |cancel| {
         let reloads = signal(SignalKind::hangup())
@@ -281,7 +290,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
         let reception = running.reception.subscribe();
         let site = Site::new(handle.clone(), configured.hooks, address, reception);
         tokio::join!(
-            daemon.run(&cancel),
+            daemon.lending(borrowers).run(&cancel),
             server::serve(listener, site, &cancel),
             notify(&handle, running.audience.subscribe(), &cancel),
             cancel.run_until_cancelled(reload(reloads, global, options, &running)),
@@ -296,7 +305,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
 async fn reload(mut signals: Signal, global: &Global, options: &ServeArgs, running: &Running) {
     while signals.recv().await.is_some() {
         service_manager::reloading();
-        let read = Configured::read(global, options);
+        let read = Configured::read(global, options, &running.cache);
         let text = match read.and_then(|configured| running.take(configured)) {
             Ok(()) => "The configuration was read again.",
             Err(problem) => {

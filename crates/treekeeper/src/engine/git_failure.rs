@@ -1,0 +1,25 @@
+//! Git's errors as the failures of operations.
+
+use treekeeper_core::model::printable;
+use treekeeper_core::operation::Failure;
+
+use crate::git::GitError;
+
+/// Returns git's error as an operation reports it.
+pub fn failure(error: GitError) -> Failure {
+    let mut message = error.to_string();
+    let mut cause = std::error::Error::source(&error);
+    while let Some(inner) = cause {
+        message.push_str(&format!(": {}", printable(&inner.to_string())));
+        cause = inner.source();
+    }
+    if matches!(error, GitError::Interrupted) {
+        return Failure::interrupted();
+    }
+    let failure = Failure::new(message).with_code(error.code());
+    let failure = match error.hint() {
+        Some(hint) => failure.with_hint(hint),
+        None => failure,
+    };
+    failure.with_cause(error)
+}

@@ -1,0 +1,181 @@
+//! A commit that is read as a change to the one before means what it means to a process that knows nothing: with layers,
+//! overlays, values that are files, mounts, and whatever is wrong with them.
+
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use treekeeper::app::repository::Repository as Source;
+use treekeeper::git::{GitOptions, ReadLimits};
+use treekeeper::progress::Progress;
+use treekeeper_core::layer::Rules;
+use treekeeper_core::model::{DesiredTree, Layers, Revision};
+use treekeeper_core::operation::{Answer, KnownCommits};
+use treekeeper_testkit::random::Random;
+use treekeeper_testkit::repository::Repository;
+
+const COMMITS: usize = 150;
+const SETTINGS: &str = "mount = [
+  { at = '/m/raw', from = 'raw', layout = 'files', ignore = ['*.md'] },
+  { at = '/a/both', from = 'both', layout = 'files' },
+  { at = '/l', from = 'keys.properties', layout = 'leaves', trim = false },
+]";
+const POINTER: &str = "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n";
+/// In place of a text: there is no such file.
+const ABSENT: &str = "absent";
+/// In place of a text: the file is a symbolic link.
+const LINK: &str = "link";
+
+/// Files with what they may be; the first commit has the first.
+const FILES: [(&str, &[&str]); 22] = [
+    ("base/treekeeper.toml", &[SETTINGS, SETTINGS, SETTINGS, "wrong"]),
+    (
+        "base/a.zk",
+        &[
+            "/a\n/b\n",
+            "/a\n  x = 1\n/b\n",
+            "/a\n  /both\n",
+            "/b\n",
+            "x = 1",
+            ABSENT,
+        ],
+    ),
+    (
+        "base/b.zk",
+        &[
+            "/c\n  x = @'value'\n",
+            "/c\n/b/d\n",
+            "/m\n",
+            "/a\n",
+            "",
+            LINK,
+            ABSENT,
+        ],
+    ),
+    (
+        "base/o.zkx",
+        &[
+            "/b\n  y = 1\n",
+            "/b\n  y = 2\n/o\n",
+            "/m\n  y = @'value'\n",
+            ABSENT,
+        ],
+    ),
+    ("base/c.ZK", &[ABSENT, "/unread\n"]),
+    ("base/value", &["1", "2", "3", LINK, ABSENT]),
+    ("base/keys.properties", &["k=1\n", "k=2\nj=1\n", ABSENT]),
+    ("base/raw/x", &["1", "2", "", POINTER, LINK, ABSENT]),
+    ("base/raw/x/y", &[ABSENT, "1"]),
+    ("base/raw/d/y", &["1", "2", ABSENT]),
+    ("base/raw/d/e/z", &["1", "2", ABSENT]),
+    ("base/raw/d/.znode-data", &["1", "", ABSENT]),
+    ("base/raw/.znode-data", &["1", ABSENT]),
+    ("base/raw/read.md", &["1", "2", ABSENT]),
+    ("base/raw/\u{202e}", &[ABSENT, "1"]),
+    ("base/raw/t/o/o/deep", &[ABSENT, "1"]),
+    ("base/both/x", &["1", "2", ABSENT]),
+    (
+        "prod/treekeeper.toml",
+        &["mount = [{ at = '/a/both', from = 'both', layout = 'files' }]"],
+    ),
+    ("prod/both/x", &["3", "4", ABSENT]),
+    ("prod/both/y", &["3", "4"]),
+    ("prod/a.zk", &["/b\n  y = 3\n", "/p\n", "/c/e\n", ABSENT]),
+    ("README", &["1", "2", ABSENT]),
+];
+
+type Files = BTreeMap<&'static str, &'static str>;
+
+fn commit(repository: &Repository, files: &Files) -> Revision {
+    let is_directory = |name: &str| {
+        let mut below = files
+            .iter()
+            .filter(|(other, _)| other.starts_with(&format!("{name}/")));
+        below.any(|(_, text)| *text != ABSENT)
+    };
+    let files = files
+        .iter()
+        .filter(|(name, text)| **text != ABSENT && !is_directory(name));
+    let (links, files): (Vec<_>, Vec<_>) = files
+        .map(|(name, text)| (*name, *text))
+        .partition(|(_, text)| *text == LINK);
+    let mut id = repository.commit(&files);
+    for (name, _) in links {
+        let blob = repository.git_with(&["hash-object", "-w", "--stdin"], b"elsewhere");
+        repository.git(&["update-index", "--add", "--cacheinfo", "120000", &blob, name]);
+        id = repository.commit_index("A link");
+    }
+    Revision::parse(&id).unwrap()
+}
+
+/// Returns what a commit means or what is wrong with it, and whether all tree files were read for that.
+fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) {
+    let mut rules = Rules {
+        layers: Layers::of_path(source.path()),
+        ..Rules::default()
+    };
+    rules.layer_limits.depth = 5;
+    let progress = Arc::new(Progress::default());
+    let idle = format!("{:?}", progress.now());
+    let answer = source
+        .source(None)
+        .read_desired(revision, &Arc::new(rules), &progress, &Arc::default());
+    let meaning = match answer {
+        Ok(Answer::Desired {
+            names,
+            desired,
+            protect,
+            unread,
+        }) => {
+            let DesiredTree { tree, roots, mounted } = *desired;
+            let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
+            Ok(format!(
+                "{names:?} {protect:?} {unread:?} {roots:?} {mounted:?} {nodes:?}"
+            ))
+        }
+        other => Err(format!("{other:?}")),
+    };
+    (meaning, format!("{:?}", progress.now()) != idle)
+}
+
+fn agree(path: &str, format: &str, seed: u64) {
+    let (repository, mut random) = (Repository::with_format(format), Random::new(seed));
+    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
+    let fresh = Source::new(options, ReadLimits::default()).at(path);
+    let lasting = fresh.clone().remembering();
+    let mut valid: Files = FILES.iter().map(|(name, texts)| (*name, texts[0])).collect();
+    let (mut files, mut invalid) = (valid.clone(), 0);
+    let commits = std::env::var("TREEKEEPER_COMMITS").map_or(COMMITS, |count| count.parse().unwrap());
+    for number in 0..commits {
+        let revision = commit(&repository, &files);
+        fresh.source(None).fetch(&KnownCommits::default()).unwrap();
+        let (meaning, has_read_all) = read(&lasting, &revision);
+        assert_eq!(meaning, read(&fresh, &revision).0, "from {valid:?} to {files:?}");
+        if meaning.is_ok() {
+            assert_eq!(has_read_all, number == 0, "from {valid:?} to {files:?}");
+            valid = files;
+        } else {
+            invalid += 1;
+        }
+        files = valid.clone();
+        for _ in 0..=random.below(4) {
+            let (name, texts) = random.pick(&FILES);
+            files.insert(name, random.pick(texts));
+        }
+    }
+    assert!(
+        (commits / 10..commits * 2 / 3).contains(&invalid),
+        "{invalid} are invalid"
+    );
+}
+
+#[test]
+fn a_revised_commit_of_one_directory_is_the_commit() {
+    agree("base", "sha256", 1);
+}
+
+#[test]
+fn a_revised_commit_of_layers_is_the_commit() {
+    agree("base:prod", "sha1", 2);
+}

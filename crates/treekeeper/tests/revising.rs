@@ -118,9 +118,9 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
     rules.layer_limits.depth = 5;
     let progress = Arc::new(Progress::default());
     let idle = format!("{:?}", progress.now());
-    let answer = source
-        .source(None)
-        .read_desired(revision, &Arc::new(rules), &progress, &Arc::default());
+    let mut source = source.source(None);
+    let answer = source.read_desired(revision, &Arc::new(rules), &progress, &Arc::default());
+    source.keep_tree();
     let meaning = match answer {
         Ok(Answer::Desired {
             names,
@@ -178,4 +178,45 @@ fn a_revised_commit_of_one_directory_is_the_commit() {
 #[test]
 fn a_revised_commit_of_layers_is_the_commit() {
     agree("base:prod", "sha1", 2);
+}
+
+#[test]
+fn a_new_process_reads_what_has_changed_since_the_kept_tree_unless_that_is_damaged() {
+    let repository = Repository::new();
+    let kept = repository.place("mirror.git/treekeeper-tree");
+    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
+    let source = Source::new(options, ReadLimits::default());
+    let padding = "# A tree of little text is not kept.\n".repeat(8_000);
+    let has_read_all = |changed: usize, overlay: &str| {
+        let file = |file| {
+            (
+                format!("t{file}.zk"),
+                format!("/t{file}\n  /n\n    x = {}\n{padding}", u8::from(file < changed)),
+            )
+        };
+        let files: Vec<_> = (0..10).map(file).collect();
+        let mut files: Vec<_> = files.iter().map(|(name, text)| (&name[..], &text[..])).collect();
+        files.extend([
+            ("o.zkx", overlay),
+            ("treekeeper.toml", "delete.protect = ['/t1']"),
+        ]);
+        let revision = Revision::parse(&repository.commit(&files)).unwrap();
+        source.source(None).fetch(&KnownCommits::default()).unwrap();
+        let (meaning, has_read_all) = read(&source, &revision);
+        assert_eq!(meaning, read(&source.clone().remembering(), &revision).0);
+        has_read_all
+    };
+    assert!(has_read_all(0, "/o\n"));
+    assert!(!has_read_all(1, "/o\n"));
+    assert!(!has_read_all(2, "/t7/n\n  y = 1\n"));
+    assert!(has_read_all(2, "wrong"));
+    assert!(has_read_all(5, ""), "too much has changed");
+    assert!(!has_read_all(6, ""), "the newer tree is kept");
+    let good = std::fs::read(&kept).unwrap();
+    for place in [0, good.len() / 2, good.len() - 34] {
+        let mut damaged = good.clone();
+        damaged[place] ^= 1;
+        std::fs::write(&kept, damaged).unwrap();
+        assert!(has_read_all(6, ""), "byte {place}");
+    }
 }

@@ -29,7 +29,7 @@ async fn the_rust_client_works() {
         reads.add_get_data(path).expect("a path");
     }
     let found = reads.commit().await.expect("read");
-    assert_eq!(found.len(), 2);
+    assert_eq!(found.results.len(), 2);
 
     let mut writes = client.new_multi_writer();
     writes.add_create("/b", b"", &open).expect("a path");

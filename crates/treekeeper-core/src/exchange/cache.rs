@@ -107,8 +107,11 @@ impl TreeCache {
             return None;
         }
         self.reading.clear();
-        let written = read.walk().map(|id| read.content(id).mzxid);
-        self.zxid = self.zxid.max(written.max());
+        let mut is_all_read = true;
+        for node in read.contents() {
+            self.zxid = self.zxid.max(Some(node.mzxid));
+            is_all_read &= !node.is_unread();
+        }
         let Scope { subtrees, nodes } = missing.scope;
         // Parents come before their children.
         for path in nodes {
@@ -117,7 +120,13 @@ impl TreeCache {
             }
         }
         for path in subtrees {
-            if self.graft(&path, read) {
+            self.graft(&path, read);
+            // No watch reports that somebody is allowed to read a znode.
+            if is_all_read
+                || read
+                    .find(&path)
+                    .is_none_or(|top| read.unread_from(top).next().is_none())
+            {
                 self.known.insert(path);
             }
         }
@@ -152,14 +161,13 @@ impl TreeCache {
         true
     }
 
-    /// Puts a subtree as it was read in its place; returns whether all of it was read. No watch reports that somebody is
-    /// allowed to read it.
-    fn graft(&mut self, path: &ZnodePath, read: &LiveTree) -> bool {
+    /// Puts a subtree as it was read in its place.
+    fn graft(&mut self, path: &ZnodePath, read: &LiveTree) {
         let Some(found) = read.find(path) else {
             if let Some(known) = self.tree.find(path) {
                 self.tree.detach(known);
             }
-            return true;
+            return;
         };
         let mut parent = self.tree.root();
         for name in path.parent().iter().flat_map(ZnodePath::names) {
@@ -169,6 +177,5 @@ impl TreeCache {
             };
         }
         self.tree.graft(parent, read, found);
-        read.unread_from(found).next().is_none()
     }
 }

@@ -48,8 +48,8 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
     let within = |mut error: ExpressionError| {
         error = error.at(0..end);
         error.span = error.span.start.min(end)..error.span.end.min(end);
-        match computed_text(expression) {
-            Some(text) if error.code == Code::BAD_NUMBER && text.contains(&error.span.start) => {
+        match (error.code == Code::BAD_NUMBER).then(|| computed_text(expression)) {
+            Some(Some(text)) if text.contains(&error.span.start) => {
                 error.with_help("this looks like a date, an address or a range: put quotes around all of it")
             }
             _ => error,

@@ -51,10 +51,7 @@ fn copy_text(text: &[u8], out: &mut Vec<u8>) -> bool {
     let [first @ (b'\'' | b'"'), inner @ .., last] = text else {
         return false;
     };
-    let is_plain = first == last
-        && !inner.is_empty()
-        && json::is_plain(inner)
-        && memchr::memchr(*first, inner).is_none();
+    let is_plain = first == last && !inner.is_empty() && json::is_plain(inner) && !inner.contains(first);
     if is_plain {
         out.reserve(inner.len() + 2);
         out.push(b'"');

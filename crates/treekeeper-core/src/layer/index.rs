@@ -10,6 +10,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{Evaluated, Rules};
@@ -26,7 +27,7 @@ pub struct Index {
 }
 
 /// What is kept of a tree file.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IndexedFile {
     bytes: usize,
     /// Bytes of the names of its top-level nodes, as they are written.
@@ -117,6 +118,12 @@ impl Index {
             files,
             steps,
         }
+    }
+
+    /// Returns each file with its steps, as [`Index::new`] takes them.
+    pub fn files(&self) -> Vec<(IndexedFile, usize)> {
+        let files = self.files.iter().map(|file| IndexedFile::clone(file));
+        files.zip(self.steps.iter().copied()).collect()
     }
 
     /// Returns the places of the files that write to these top-level znodes.

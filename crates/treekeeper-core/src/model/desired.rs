@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::{SharedBytes, Tree, ZnodePath};
 
 /// What treekeeper may do at a top-level node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum RootScope {
     /// A `.zk` file defines it: what the files don't name below it is deleted.
     Trim,

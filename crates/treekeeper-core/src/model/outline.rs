@@ -38,8 +38,12 @@ pub fn to_outline<T>(tree: &Tree<T>) -> Vec<u8> {
     bytes
 }
 
-/// Returns the tree of an outline, without data; `None` if a single byte is another.
-pub fn of_outline(bytes: &[u8]) -> Option<Tree<DesiredNode>> {
+/// Returns the tree of an outline with these contents, in the order of [`Tree::walk`]; `None` if a single byte is
+/// another. Nodes beyond the contents have no data.
+pub fn of_outline(
+    bytes: &[u8],
+    contents: impl IntoIterator<Item = DesiredNode>,
+) -> Option<Tree<DesiredNode>> {
     let (_, rest) = bytes
         .split_first_chunk()
         .filter(|(kept, rest)| **kept == hash(rest))?;
@@ -60,7 +64,9 @@ pub fn of_outline(bytes: &[u8]) -> Option<Tree<DesiredNode>> {
     Tree::of_children(
         DesiredNode::default(),
         &nodes,
-        iter::repeat_with(DesiredNode::default),
+        contents
+            .into_iter()
+            .chain(iter::repeat_with(DesiredNode::default)),
     )
 }
 
@@ -79,14 +85,14 @@ mod tests {
     fn an_outline_has_the_names_of_its_tree_and_no_others() {
         let nodes = [("c", 0), ("a", 0), ("y", 2), ("x", 2), ("z", 3), ("b", 0)];
         let kept = to_outline(&Tree::of_children((), &nodes, [(); 6]).unwrap());
-        let read = of_outline(&kept).unwrap();
+        let read = of_outline(&kept, []).unwrap();
         let paths: Vec<String> = read.walk().map(|id| read.path(id).to_string()).collect();
         assert_eq!(paths, ["/a", "/a/x", "/a/y", "/a/y/z", "/b", "/c"]);
         for place in 0..kept.len() {
             let mut damaged = kept.clone();
             damaged[place] ^= 1;
-            assert!(of_outline(&damaged).is_none(), "byte {place}");
-            assert!(of_outline(&kept[..place]).is_none(), "{place} bytes");
+            assert!(of_outline(&damaged, []).is_none(), "byte {place}");
+            assert!(of_outline(&kept[..place], []).is_none(), "{place} bytes");
         }
     }
 }

@@ -54,6 +54,7 @@ impl<T> Piece<T> {
         }
     }
 
+    #[inline]
     fn name(&self, node: u32) -> &str {
         let (start, end) = self.nodes[node as usize].name;
         &self.names[start as usize..end as usize]
@@ -91,11 +92,21 @@ impl<T> Piece<T> {
 
 /// Sorts nodes by name and returns whether all names differ.
 fn sort<'a>(nodes: &mut [u32], name: impl Fn(u32) -> &'a str) -> bool {
-    let in_order = |left: &u32, right: &u32| name(*left) < name(*right);
-    nodes.is_sorted_by(in_order) || {
-        nodes.sort_unstable_by(|left, right| name(*left).cmp(name(*right)));
-        nodes.is_sorted_by(in_order)
+    let is_in_order = |nodes: &[u32]| {
+        nodes
+            .iter()
+            .map(|node| name(*node))
+            .is_sorted_by(|left, right| left < right)
+    };
+    if is_in_order(nodes) {
+        return true;
     }
+    match nodes.len() {
+        // For a few, finding their names again costs less than an allocation.
+        ..8 => nodes.sort_unstable_by_key(|node| name(*node)),
+        _ => nodes.sort_by_cached_key(|node| name(*node)),
+    }
+    is_in_order(nodes)
 }
 
 /// A tree whose nodes hold a `T`; there is always a root. Children are sorted by name (bytes).
@@ -163,6 +174,7 @@ impl Children<'_> {
         self.nodes.len() == 0
     }
 
+    #[inline]
     fn id(piece: u32, number: u32) -> NodeId {
         match piece {
             OF_ROOT => NodeId {
@@ -177,6 +189,7 @@ impl Children<'_> {
 impl Iterator for Children<'_> {
     type Item = NodeId;
 
+    #[inline]
     fn next(&mut self) -> Option<NodeId> {
         self.nodes.next().map(|child| Self::id(self.piece, *child))
     }
@@ -187,6 +200,7 @@ impl Iterator for Children<'_> {
 }
 
 impl DoubleEndedIterator for Children<'_> {
+    #[inline]
     fn next_back(&mut self) -> Option<NodeId> {
         self.nodes.next_back().map(|child| Self::id(self.piece, *child))
     }
@@ -208,11 +222,13 @@ impl<T> Tree<T> {
         ROOT
     }
 
+    #[inline]
     fn piece(&self, id: NodeId) -> &Piece<T> {
         &self.tops.pieces[id.piece as usize]
     }
 
     /// Returns the last part of a node's path; empty for the root.
+    #[inline]
     pub fn name(&self, id: NodeId) -> &str {
         match id.piece {
             OF_ROOT => "",
@@ -221,6 +237,7 @@ impl<T> Tree<T> {
     }
 
     /// Returns the node's children, sorted by name.
+    #[inline]
     pub fn children(&self, id: NodeId) -> Children<'_> {
         let nodes = match id.piece {
             OF_ROOT => &self.tops.order,
@@ -233,6 +250,7 @@ impl<T> Tree<T> {
     }
 
     /// Returns the node's parent; the root's is the root.
+    #[inline]
     pub fn parent(&self, id: NodeId) -> NodeId {
         match id.node {
             0 => ROOT,
@@ -270,6 +288,7 @@ impl<T> Tree<T> {
     }
 
     /// Returns what the node holds.
+    #[inline]
     pub fn content(&self, id: NodeId) -> &T {
         match id.piece {
             OF_ROOT => &self.content,
@@ -346,6 +365,12 @@ impl<T> Tree<T> {
     /// Returns whether there is nothing but the root.
     pub fn is_empty(&self) -> bool {
         self.tops.pieces.is_empty()
+    }
+
+    /// Returns what the nodes below the root hold, in no order, and maybe what detached ones held.
+    pub fn contents(&self) -> impl Iterator<Item = &T> {
+        let nodes = self.tops.pieces.iter().flat_map(|piece| &piece.nodes);
+        nodes.map(|node| &node.content)
     }
 
     /// Returns every node below the root, parents before their children, siblings by name.

@@ -16,8 +16,13 @@ pub struct Scope {
 impl Scope {
     /// Returns what must be read to compare these managed roots, named as `DesiredTree::roots` names them.
     pub fn of_roots<'a>(roots: impl IntoIterator<Item = &'a str>) -> Scope {
-        let roots: BTreeSet<&str> = roots.into_iter().collect();
-        let path = |root: &str| ZnodePath::root().join(root);
+        let mut roots: Vec<&str> = roots.into_iter().collect();
+        if !roots.is_sorted_by(|one, other| one < other) {
+            roots.sort_unstable();
+            roots.dedup();
+        }
+        let top = ZnodePath::root();
+        let path = |root: &str| top.join(root);
         if !roots.iter().any(|root| root.contains('/')) {
             return Scope {
                 subtrees: roots.into_iter().map(path).collect(),
@@ -25,7 +30,12 @@ impl Scope {
             };
         }
         let paths: BTreeSet<ZnodePath> = roots.iter().map(|root| path(root)).collect();
-        let above = |path: &ZnodePath| path.prefixes().rev().skip(1).any(|root| roots.contains(root));
+        let above = |path: &ZnodePath| {
+            path.prefixes()
+                .rev()
+                .skip(1)
+                .any(|root| roots.binary_search(&root).is_ok())
+        };
         let subtrees: Vec<ZnodePath> = paths.into_iter().filter(|path| !above(path)).collect();
         // Whether the ancestors of a mount are there decides whether they are created.
         let ancestors = subtrees.iter().flat_map(|path| path.prefixes().rev().skip(1));

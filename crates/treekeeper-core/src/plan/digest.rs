@@ -64,7 +64,7 @@ pub(super) fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHa
         parts.add(if mounted.trims { b"trimmed mount" } else { b"mount" });
     }
     hashes.for_each(|hash| parts.add(&hash));
-    hexadecimal(&parts.0.finalize())
+    hexadecimal(&parts.finish())
 }
 
 /// Returns the hash of the nodes from `top` on, with their places.
@@ -77,17 +77,33 @@ pub(super) fn tree_hash(tree: &Tree<DesiredNode>, top: NodeId) -> TreeHash {
         parts.add(&tree.content(id).data);
         stack.extend(tree.children(id).rev().map(|child| (child, depth + 1)));
     }
-    parts.0.finalize().into()
+    parts.finish()
 }
 
+/// Bytes that are hashed at once: a call for each small part costs more than its hashing.
+const WAITING_BYTES_MAX: usize = 4_096;
+
 #[derive(Default)]
-struct Parts(Sha256);
+struct Parts {
+    hasher: Sha256,
+    waiting: Vec<u8>,
+}
 
 impl Parts {
+    #[inline]
     fn add(&mut self, bytes: &[u8]) {
         // The length prefix keeps adjacent parts from being confused.
-        self.0.update((bytes.len() as u64).to_be_bytes());
-        self.0.update(bytes);
+        self.waiting
+            .extend_from_slice(&(bytes.len() as u64).to_be_bytes());
+        self.waiting.extend_from_slice(bytes);
+        if self.waiting.len() >= WAITING_BYTES_MAX {
+            self.hasher.update(&self.waiting);
+            self.waiting.clear();
+        }
+    }
+
+    fn finish(self) -> TreeHash {
+        self.hasher.chain_update(self.waiting).finalize().into()
     }
 }
 

@@ -316,6 +316,10 @@ pub(super) fn text(out: &mut impl Write, text: &Text) -> fmt::Result {
 /// Writes a JSON string of plain ASCII.
 pub(super) fn string(out: &mut impl Write, text: &str) -> fmt::Result {
     out.write_str("\"")?;
+    if crate::model::json::is_plain(text.as_bytes()) {
+        out.write_str(text)?;
+        return out.write_str("\"");
+    }
     for character in text.chars() {
         match character {
             '"' => out.write_str("\\\"")?,

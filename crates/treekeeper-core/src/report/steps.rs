@@ -50,13 +50,12 @@ fn fetch(known: &KnownCommits) -> String {
 }
 
 fn observe(scope: &Scope) -> String {
-    let path = |path: &ZnodePath| printable(path.as_str()).into_owned();
-    let paths: Vec<String> = scope.subtrees.iter().chain(&scope.nodes).map(path).collect();
+    let paths: Vec<&ZnodePath> = scope.subtrees.iter().chain(&scope.nodes).collect();
     match paths.as_slice() {
         [] => "compares no znode: the files define none".to_owned(),
         paths => format!(
             "compares {} with the files: only what differs is written",
-            listed(paths, NAMED_MAX)
+            printable(&listed(paths, NAMED_MAX))
         ),
     }
 }

@@ -33,6 +33,9 @@ pub fn canonical(source: &Arc<SourceFile>, limits: &ParseLimits) -> Result<Strin
         return Err(diagnostics);
     }
     let text = Formatter::default().file(&String::from_utf8_lossy(&source.bytes));
+    if text.as_bytes() == source.bytes {
+        return Ok(text);
+    }
     let formatted = Arc::new(SourceFile {
         name: source.name.clone(),
         bytes: text.into_bytes(),
@@ -50,13 +53,10 @@ pub fn canonical(source: &Arc<SourceFile>, limits: &ParseLimits) -> Result<Strin
 /// Returns whether two files say the same in the same order; positions don't count.
 fn same_meaning(one: &FileTree, other: &FileTree) -> bool {
     let same_node = |(one, other): (&FileNode, &FileNode)| {
-        let said = |node: &FileNode| {
-            let properties = node.properties.iter();
-            properties
-                .map(|property| (property.key.clone(), property.value.clone()))
-                .collect::<Vec<_>>()
-        };
-        one.name == other.name && one.children == other.children && said(one) == said(other)
+        let mut pairs = one.properties.iter().zip(&other.properties);
+        (&one.name, &one.children, one.properties.len())
+            == (&other.name, &other.children, other.properties.len())
+            && pairs.all(|(one, other)| one.key == other.key && one.value == other.value)
     };
     one.nodes.len() == other.nodes.len() && one.nodes.iter().zip(&other.nodes).all(same_node)
 }

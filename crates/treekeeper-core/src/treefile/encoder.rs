@@ -5,6 +5,7 @@
 
 use super::chunks::unreported;
 use super::sink::{Key, Sink};
+use super::tree::is_path;
 use super::{ParseLimits, parser};
 use crate::expression::{self, ExpressionError};
 use crate::model::{
@@ -176,7 +177,7 @@ impl<'a> Sink<'a> for Encoder<'a> {
 
     fn node(&mut self, parent: u32, name: &'a str, _at: u32) -> bool {
         self.nodes.push((name, parent));
-        self.has_paths |= memchr::memchr(b'/', name.as_bytes()).is_some();
+        self.has_paths |= is_path(name);
         !self.has_paths
     }
 

@@ -32,6 +32,7 @@ pub(super) const fn blank(byte: u8) -> bool {
 }
 
 /// Parses `content`, which is neither empty nor has white space at its ends.
+#[inline]
 pub(super) fn read(content: &str) -> Line<'_> {
     let line = Words::new(content.as_bytes());
     if let Some((name, start)) = line.plain_property() {

@@ -17,7 +17,7 @@ use super::report::{self, Report};
 use super::siblings::Siblings;
 use super::sink::{FileNodes, Key, Kind, Sink};
 use super::statements::{self, Length};
-use super::tree::levels;
+use super::tree::{is_path, levels};
 use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
 use crate::expression::{self, ExpressionError};
 use crate::model::check_name;
@@ -128,21 +128,19 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             let rest = &self.bytes[start..];
             let length = match has_long_texts {
                 true => statements::length(rest),
-                false => Length::Whole(memchr::memchr(b'\n', rest).unwrap_or(rest.len())),
+                false => Length::Whole(statements::line_length(rest)),
             };
             self.report.line = start;
-            start += match length {
-                Length::Whole(length) if self.line(start, &rest[..length], nul) == Flow::GoOn => length + 1,
-                Length::Whole(_) => return,
-                // All that follows is in the text, which may be secret.
-                Length::Unclosed(length) => {
-                    self.line(start, &rest[..length], nul);
-                    return;
-                }
-            };
+            let (Length::Whole(bytes) | Length::Unclosed(bytes)) = length;
+            // All that follows an unclosed text is in it, and may be secret.
+            if self.line(start, &rest[..bytes], nul) == Flow::Stop || length == Length::Unclosed(bytes) {
+                return;
+            }
+            start += bytes + 1;
         }
     }
 
+    #[inline(always)]
     fn line(&mut self, start: usize, line: &'a [u8], nul: bool) -> Flow {
         let Some(indent) = line.iter().position(|byte| !lines::blank(*byte)) else {
             return Flow::GoOn;
@@ -228,6 +226,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
     }
 
     /// Places the line and returns what it belongs to: a node, or `Lost` where an error was already reported.
+    #[inline(always)]
     fn parent(&mut self, content: Content<'a>) -> Item {
         match self.indents.place(content.indent) {
             Ok(()) => {}
@@ -321,7 +320,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
 
     /// Returns whether a server accepts every part of `name`, which begins at `at`.
     fn check_parts(&mut self, at: usize, name: &str) -> bool {
-        if !name.is_empty() && memchr::memchr(b'/', name.as_bytes()).is_none() {
+        if !name.is_empty() && !is_path(name) {
             return match check_name(name) {
                 Ok(()) => true,
                 Err(error) => {
@@ -362,6 +361,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
     }
 
     /// Adds a property whose key is written in quotes.
+    #[cold]
     fn quoted(&mut self, content: Content<'a>, literals: &'a str, expression: &'a str) -> Flow {
         let key = match expression::text(literals) {
             // It decides how the value is stored, however it is written.
@@ -378,6 +378,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         self.property(content, key, expression)
     }
 
+    #[inline(always)]
     fn property(&mut self, content: Content<'a>, key: Key<'a>, expression: &'a str) -> Flow {
         let value = self.sink.evaluate(key, expression, &mut self.steps_left);
         if value.is_err() && content.indent == 0 && is_conflict_marker(content.text) {
@@ -401,6 +402,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         Flow::GoOn
     }
 
+    #[cold]
     fn bad_expression(&mut self, content: Content<'a>, name: &str, expression: &str, error: ExpressionError) {
         let start = content.end() - expression.len();
         // Later lines of a text are not shown: by themselves they don't look secret.
@@ -416,6 +418,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
     }
 
     /// Places a property and returns its node, if it has one that does not have this property yet.
+    #[inline(always)]
     fn owner(&mut self, content: Content<'a>, key: Key<'a>) -> Option<u32> {
         let parent = self.parent(content);
         let fresh = matches!(self.indents.here().item, Item::Fresh);

@@ -435,13 +435,12 @@ pub(super) fn expression_help(name: &str, expression: &str, fault: usize) -> Opt
 }
 
 fn opens_text(expression: &str) -> bool {
-    ["'''", "\"\"\""]
-        .iter()
-        .any(|quotes| expression.matches(quotes).count() % 2 == 1)
+    let is_open = |quotes| expression.matches(quotes).count() % 2 == 1;
+    expression.bytes().any(|byte| matches!(byte, b'\'' | b'"')) && (is_open("'''") || is_open("\"\"\""))
 }
 
 /// Returns whether the expression opens brackets or a long string that it doesn't close.
 pub(super) fn leaves_open(expression: &str) -> bool {
-    let count = |signs: &[char]| expression.matches(signs).count();
-    count(&['(', '[', '{']) > count(&[')', ']', '}']) || opens_text(expression)
+    let count = |signs: &[u8; 3]| expression.bytes().filter(|byte| signs.contains(byte)).count();
+    count(b"([{") > count(b")]}") || opens_text(expression)
 }

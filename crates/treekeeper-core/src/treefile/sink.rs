@@ -42,15 +42,32 @@ pub(super) struct Key<'a> {
 
 impl<'a> Key<'a> {
     /// Returns the key of a property of this kind.
+    #[inline]
     pub(super) fn new(name: &'a str, kind: Kind) -> Key<'a> {
-        let start = match kind {
-            Kind::Quoted => start_of(unquoted(name).as_bytes().iter().copied()),
-            _ => match name.as_bytes().first_chunk() {
-                Some(start) => u64::from_be_bytes(*start),
-                None => start_of(name.bytes().chain(kind.suffix().bytes())),
-            },
+        let start = match (kind, name.as_bytes().first_chunk()) {
+            (Kind::Value, None) => start_of(name.as_bytes()),
+            (Kind::Quoted, _) | (_, None) => Key { start: 0, name, kind }.stored_start(),
+            (_, Some(start)) => u64::from_be_bytes(*start),
         };
         Key { start, name, kind }
+    }
+
+    #[cold]
+    fn stored_start(self) -> u64 {
+        start_of(self.text().as_bytes())
+    }
+
+    /// Compares all bytes of the stored keys.
+    #[inline(never)]
+    fn cmp_stored(&self, other: &Key<'_>) -> Ordering {
+        match (self.kind, other.kind) {
+            (Kind::Value, Kind::Value) => self.name.cmp(other.name),
+            (Kind::Quoted, _) | (_, Kind::Quoted) => self.text().cmp(&other.text()),
+            _ => {
+                let stored = self.name.bytes().chain(self.kind.suffix().bytes());
+                stored.cmp(other.name.bytes().chain(other.kind.suffix().bytes()))
+            }
+        }
     }
 
     /// Returns the stored key.
@@ -84,13 +101,9 @@ impl<'a> Key<'a> {
 }
 
 /// Returns the first eight bytes as a number.
-fn start_of(stored: impl Iterator<Item = u8>) -> u64 {
-    let mut start = [0; 8];
-    start
-        .iter_mut()
-        .zip(stored)
-        .for_each(|(byte, stored)| *byte = stored);
-    u64::from_be_bytes(start)
+fn start_of(stored: &[u8]) -> u64 {
+    let first = stored[..stored.len().min(8)].iter();
+    first.rfold(0, |start, byte| start >> 8 | u64::from(*byte) << 56)
 }
 
 /// Returns what a name in quotes says; the parser takes none that says nothing.
@@ -99,19 +112,9 @@ fn unquoted(literals: &str) -> Text {
 }
 
 impl Ord for Key<'_> {
+    #[inline]
     fn cmp(&self, other: &Key<'_>) -> Ordering {
-        self.start.cmp(&other.start).then_with(|| {
-            if [self.kind, other.kind].contains(&Kind::Quoted) {
-                return self.text().cmp(&other.text());
-            }
-            let (left, right) = (self.name.as_bytes(), other.name.as_bytes());
-            let common = left.len().min(right.len());
-            left[..common].cmp(&right[..common]).then_with(|| {
-                // A suffix counts like the rest of the longer name.
-                let left = left[common..].iter().chain(self.kind.suffix().as_bytes());
-                left.cmp(right[common..].iter().chain(other.kind.suffix().as_bytes()))
-            })
-        })
+        self.start.cmp(&other.start).then_with(|| self.cmp_stored(other))
     }
 }
 

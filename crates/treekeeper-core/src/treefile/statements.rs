@@ -19,9 +19,25 @@ pub(super) fn may_be_long(bytes: &[u8]) -> bool {
     has(b"'''") || has(b"\"\"\"")
 }
 
+/// Returns the length of the first line. Most are so short that calling a vectorized search costs more than this.
+#[inline]
+pub(super) fn line_length(bytes: &[u8]) -> usize {
+    const EACH: u64 = u64::MAX / 255;
+    let (eights, rest) = bytes.as_chunks::<8>();
+    for (place, eight) in eights.iter().enumerate() {
+        let zero_at_ends = u64::from_le_bytes(*eight) ^ (EACH * u64::from(b'\n'));
+        // The first zero byte is the first whose high bit this sets.
+        let ends = zero_at_ends.wrapping_sub(EACH) & !zero_at_ends & (EACH * 0x80);
+        if ends != 0 {
+            return place * 8 + ends.trailing_zeros() as usize / 8;
+        }
+    }
+    eights.len() * 8 + rest.iter().take_while(|byte| **byte != b'\n').count()
+}
+
 /// Returns the length of the statement at the start of `bytes`.
 pub(super) fn length(bytes: &[u8]) -> Length {
-    let line = memchr::memchr(b'\n', bytes).unwrap_or(bytes.len());
+    let line = line_length(bytes);
     let Some(start) = expression_start(&bytes[..line]) else {
         return Length::Whole(line);
     };
@@ -60,7 +76,7 @@ pub fn statements(text: &str) -> impl Iterator<Item = (usize, &str)> {
             true => match length(rest.as_bytes()) {
                 Length::Whole(length) | Length::Unclosed(length) => length,
             },
-            false => memchr::memchr(b'\n', rest.as_bytes()).unwrap_or(rest.len()),
+            false => line_length(rest.as_bytes()),
         };
         next = (length < rest.len()).then_some(start + length + 1);
         Some((start, &rest[..length]))

@@ -58,9 +58,15 @@ pub struct FileTree {
 /// Room for the properties of most nodes.
 pub(super) const USUAL_PROPERTIES: usize = 6;
 
+/// Returns whether a node's name has a slash. Names are too short for a vectorized search to pay.
+#[inline]
+pub(super) fn is_path(name: &str) -> bool {
+    name.bytes().any(|byte| byte == b'/')
+}
+
 /// Returns how many levels a node's name spans, and how many bytes of its path.
 pub(super) fn levels(name: &str) -> (usize, usize) {
-    if memchr::memchr(b'/', name.as_bytes()).is_none() {
+    if !is_path(name) {
         return (1, name.len() + 1);
     }
     let parts = name.split('/').filter(|part| !part.is_empty());

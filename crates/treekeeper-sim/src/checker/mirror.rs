@@ -54,6 +54,7 @@ pub type Moment = i64;
 /// One node.
 #[derive(Clone, Debug)]
 pub struct Node {
+    pub data: Data,
     pub content: Content,
     /// The owning session, 0 if none.
     pub owner: i64,
@@ -88,7 +89,7 @@ impl Mirror {
                 }
                 Applied::Set(path, data) => {
                     if let Some(node) = self.nodes.get_mut(path) {
-                        node.content = Content::of(data);
+                        (node.data, node.content) = (data.clone(), Content::of(data));
                         node.version += 1;
                     }
                 }
@@ -168,6 +169,7 @@ impl Mirror {
 
 fn node(data: &Data, owner: i64, created: Moment) -> Node {
     Node {
+        data: data.clone(),
         content: Content::of(data),
         owner,
         version: 0,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::mirror::{Content, Node};
+use super::mirror::Node;
 use super::{Checker, Operation};
 
 /// The data, the data version and the session of a znode.
@@ -25,11 +25,14 @@ impl Checker {
         let live: BTreeMap<&String, &Node> = live.collect();
         let is_wrong = |path: &&String| match (live.get(*path), seen.get(*path)) {
             (Some(node), Some((data, version, owner))) => {
-                node.version != *version || node.owner != *owner || node.content != Content::of(data)
+                node.version != *version || node.owner != *owner || node.data[..] != data[..]
             }
             (live, seen) => live.is_some() != seen.is_some(),
         };
-        let mut paths = live.keys().copied().chain(seen.keys());
+        let mut paths = live
+            .keys()
+            .copied()
+            .chain(seen.keys().filter(|path| !live.contains_key(path)));
         let wrong = paths
             .find(|path| !since.contains(*path) && is_wrong(path))
             .cloned();

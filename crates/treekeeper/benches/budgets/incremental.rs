@@ -37,7 +37,7 @@ use crate::support::other_client::OtherClient;
 const QUEUE: &str = "/ZktoolsLocks/,hosts";
 /// About as long as a sync takes from the end of the fetch until it asks for the lock: a server that was idle for that long
 /// answers later.
-const BEFORE_LOCK: Duration = Duration::from_millis(2);
+const BEFORE_LOCK: Duration = Duration::from_millis(4);
 
 /// Measures changes in trees of a hundredth to ten times the znodes, and returns the curve of one changed znode.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) -> Series {

@@ -44,7 +44,7 @@ pub(super) struct Listing {
 pub(super) struct Reading<'a> {
     pub mirror: &'a mut Mirror,
     pub revision: &'a Revision,
-    pub limits: &'a ReadLimits,
+    pub limits: ReadLimits,
     pub rules: &'a Rules,
 }
 
@@ -97,7 +97,7 @@ impl Reading<'_> {
         let mut sink = SettingsApart::new(&mut reader);
         let listed = self
             .mirror
-            .read_into(self.revision, self.limits, &mut sink)
+            .read_into(self.revision, &self.limits, &mut sink)
             .map_err(failure)?;
         let settings = sink.into_settings();
         let Indexing {
@@ -107,7 +107,7 @@ impl Reading<'_> {
             Some(evaluated) => (evaluated, settings_of(settings, self.revision)?),
             // Read them again, the settings too: git printed nothing if the files can't be read in chunks.
             None => {
-                let (files, settings) = complete_files(self.mirror, self.revision, self.limits)?;
+                let (files, settings) = complete_files(self.mirror, self.revision, &self.limits)?;
                 indexed = indexed.and_then(|_| files.iter().map(IndexedFile::of).collect());
                 (self.evaluate(files)?, settings)
             }
@@ -128,7 +128,7 @@ impl Reading<'_> {
 
     /// Returns what tree files desire, with the files that their values name.
     pub fn evaluate(&mut self, files: Vec<SourceFile>) -> Result<Evaluated, NoTree> {
-        let mut below = OfCommit::new(self.mirror, self.revision, self.limits);
+        let mut below = OfCommit::new(self.mirror, self.revision, &self.limits);
         let with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
         layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules)).map_err(NoTree::Invalid)
     }
@@ -138,7 +138,7 @@ impl Reading<'_> {
         if mounts.is_empty() {
             return Ok(desired);
         }
-        let mut files = OfCommit::new(self.mirror, self.revision, self.limits).in_directories();
+        let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
         let mounted = mounted(desired, mounts, self.rules, &mut files).map_err(failure)?;
         mounted.map_err(NoTree::Invalid)
     }
@@ -159,6 +159,7 @@ pub(super) fn complete_files(
 /// Passes files on to be read in chunks, and may index them: the text of one file is held at a time.
 pub(super) struct Indexing {
     chunks: ChunkReader,
+    is_wanted: IsWanted,
     /// The files that are complete; `None` if no index is made.
     indexed: Option<Vec<IndexedFile>>,
     names: Vec<String>,
@@ -166,22 +167,17 @@ pub(super) struct Indexing {
     text: Vec<u8>,
 }
 
+type IsWanted = fn(&[(&str, usize)]) -> bool;
+
 impl Indexing {
-    /// Returns a sink that makes no index.
-    pub fn off(chunks: ChunkReader) -> Indexing {
+    /// Returns a sink that makes an index if one `is_wanted` of files with these names and sizes.
+    pub fn new(chunks: ChunkReader, is_wanted: IsWanted) -> Indexing {
         Indexing {
             chunks,
+            is_wanted,
             indexed: None,
             names: Vec::new(),
             text: Vec::new(),
-        }
-    }
-
-    /// Returns a sink that makes an index.
-    pub fn on(chunks: ChunkReader) -> Indexing {
-        Indexing {
-            indexed: Some(Vec::new()),
-            ..Indexing::off(chunks)
         }
     }
 
@@ -205,8 +201,8 @@ impl Indexing {
 
 impl FileSink for Indexing {
     fn begin(&mut self, files: &[(&str, usize)]) -> bool {
-        if let Some(indexed) = &mut self.indexed {
-            indexed.clear();
+        self.indexed = (self.is_wanted)(files).then(Vec::new);
+        if self.indexed.is_some() {
             self.text.clear();
             self.names = files.iter().map(|(name, _)| (*name).to_owned()).collect();
         }

@@ -55,7 +55,6 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
         expected_children: Arc::default(),
         outline,
         desired: None,
-        naming: None,
         restricted: Vec::new(),
     };
     let (mut answer, mut holds_trees) = (Answer::Done, false);
@@ -80,10 +79,6 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
         std::thread::spawn(move || drop(operation));
     }
     driver.stop_reading().await;
-    if let Some(naming) = driver.naming.take() {
-        // Without the names the next run only asks more.
-        let _ = naming.await;
-    }
     receipt
 }
 
@@ -103,8 +98,6 @@ struct Driver<'a> {
     outline: Option<OutlineFile>,
     /// What the files desire.
     desired: Option<DesiredTree>,
-    /// Writes the names of the tree that is being deployed.
-    naming: Option<tokio::task::JoinHandle<()>>,
     /// Which znodes of the last commitment are not open to everybody.
     restricted: Vec<Restricted>,
 }
@@ -209,9 +202,6 @@ impl Driver<'_> {
             Request::AcquireLock(wait) => self.acquire(wait).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
             Request::Commit(commitment) => {
-                if let (Some(outline), Some(desired)) = (self.outline.take(), self.desired.clone()) {
-                    self.naming = Some(tokio::task::spawn_blocking(move || outline.keep(&desired)));
-                }
                 let (answer, restricted) = zk::commit(session, &commitment, self.cancel).await;
                 self.restricted = restricted;
                 Answer::Commit(answer)
@@ -302,6 +292,7 @@ impl Driver<'_> {
                 // The last transaction has deleted them.
                 self.link.lock.candidates.clear();
                 receipt.restricted = std::mem::take(&mut self.restricted);
+                self.keep_deployed(receipt).await;
             }
             // Servers that were restored from a backup may bring a candidate back: it goes with its session.
             Outcome::LockHeld(ref held) if held.is_held_by(self.link.session.id()) => {
@@ -317,6 +308,27 @@ impl Driver<'_> {
             Outcome::Planned if !self.cancel.is_cancelled() => look_around(&self.link.session, receipt).await,
             _ => {}
         }
+    }
+
+    /// Leaves in the mirror what saves the next process time: without it, that only reads more.
+    async fn keep_deployed(&mut self, receipt: &Receipt) {
+        let (Some(outline), Some(desired), Some(git)) =
+            (self.outline.take(), self.desired.clone(), &mut self.git)
+        else {
+            return;
+        };
+        let has_other_names = receipt
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.counts().set < plan.changes.len());
+        let keeping = git.ask(move |source| {
+            if has_other_names || !outline.exists() {
+                outline.keep(&desired);
+            }
+            source.keep_tree();
+            Ok(())
+        });
+        self.cancel.run_until_cancelled(keeping).await;
     }
 
     async fn stop_reading(&mut self) {

@@ -135,7 +135,7 @@ impl Link {
                 }
                 let empty = Tree::new(LiveNode::unread());
                 let tree = zk::observe_more(session, empty, scope, method, &expected).await?;
-                *zxid = tree.walk().map(|id| tree.content(id).mzxid).max();
+                *zxid = tree.contents().map(|node| node.mzxid).max();
                 Ok(Some(tree))
             }
             Live::Read | Live::Borrowed(..) => Ok(None),

@@ -11,6 +11,7 @@ mod git_failure;
 mod git_thread;
 mod intervene;
 mod job;
+mod kept_tree;
 mod known_trees;
 mod link;
 mod live;

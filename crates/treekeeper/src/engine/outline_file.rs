@@ -4,7 +4,7 @@
 //! They only save requests: the servers' answers prove each guess. So a file that is missing or damaged costs nothing
 //! else.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -28,29 +28,35 @@ impl OutlineFile {
 
     /// Adds what the file names to what is expected.
     pub fn add_to(&self, expected: &ExpectedChildren) {
-        let outline = fs::read(&self.0).ok().and_then(|bytes| of_outline(&bytes));
-        if let Some(outline) = outline {
-            expected.add(&outline);
+        let outline = fs::read(&self.0).ok().and_then(|bytes| of_outline(&bytes, []));
+        match outline {
+            Some(outline) => expected.add(&outline),
+            // The next sync writes it again.
+            None => drop(fs::remove_file(&self.0)),
         }
+    }
+
+    /// Returns whether any names are kept.
+    pub fn exists(&self) -> bool {
+        self.0.exists()
     }
 
     /// Writes the names in a tree.
     pub fn keep(&self, desired: &DesiredTree) {
-        if let Err(error) = self.replace(&to_outline(&desired.tree)) {
-            tracing::debug!("the names of the tree are not kept: {error}");
-        }
+        replace(&self.0, |file| file.write_all(&to_outline(&desired.tree)));
     }
+}
 
-    fn replace(&self, bytes: &[u8]) -> io::Result<()> {
-        // Two processes may write it at once: what is damaged is not read.
-        let new = self.0.with_extension("new");
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create(true).truncate(true).mode(0o600);
-        let written = options.open(&new).and_then(|mut file| file.write_all(bytes));
-        let replaced = written.and_then(|()| fs::rename(&new, &self.0));
-        replaced.inspect_err(|_| {
-            let _ = fs::remove_file(&new);
-        })
+/// Replaces a file that only saves time, and that only its owner may read; a failure is only logged.
+pub(super) fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) {
+    // Two processes may write it at once: what is damaged is not read.
+    let new = path.with_extension("new");
+    let mut options = File::options();
+    let options = options.write(true).create(true).truncate(true).mode(0o600);
+    let written = options.open(&new).and_then(|mut file| write(&mut file));
+    if let Err(error) = written.and_then(|()| fs::rename(&new, path)) {
+        tracing::debug!("{} is not kept: {error}", path.display());
+        let _ = fs::remove_file(&new);
     }
 }
 
@@ -68,7 +74,7 @@ mod tests {
         file.add_to(&expected);
         let (empty, _) = treekeeper_core::layer::read(&[], &Default::default());
         file.keep(&empty.unwrap());
-        assert!(of_outline(&fs::read(&file.0).unwrap()).unwrap().is_empty());
+        assert!(of_outline(&fs::read(&file.0).unwrap(), []).unwrap().is_empty());
         assert_eq!(fs::read_dir(place.path()).unwrap().count(), 1);
     }
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Revised};
-use treekeeper_core::model::{DesiredTree, Layout, Revision};
+use treekeeper_core::model::{DesiredTree, Layout};
 use treekeeper_core::treefile::SourceFile;
 
 use super::commit_tree::{CommitTree, Listing, Reading};
@@ -21,16 +21,15 @@ const CHANGES_MAX: usize = 50_000;
 type Texts = BTreeMap<usize, SourceFile>;
 
 impl Reading<'_> {
-    /// Returns the tree of the commit, given that of the commit `old` under the same rules.
-    pub fn revise(&mut self, old: &Revision, known: &CommitTree) -> Option<CommitTree> {
+    /// Returns the tree of the commit, given that of another one under the same rules, and what differs between them.
+    pub fn revise(&mut self, known: &CommitTree, changes: &[Changed]) -> Option<CommitTree> {
         let (index, mounts) = (known.index.as_ref()?, &known.settings.mounts);
-        let changes = self.mirror.changes(old, self.revision)?;
         if changes.len() > CHANGES_MAX || changes.iter().any(|it| is_settings_file(&it.entry.name)) {
             return None;
         }
-        let (mut listing, before) = self.listing(known, &changes)?;
+        let (mut listing, before) = self.listing(known, changes)?;
         let mut bytes = known.bytes;
-        let texts = self.changed_texts(&mut listing, &changes)?;
+        let texts = self.changed_texts(&mut listing, changes)?;
         for (place, text) in &texts {
             let old = before[*place].and_then(|before| known.listing.files[before].bytes);
             bytes = bytes + text.bytes.len() as u64 - old.unwrap_or(0);
@@ -41,8 +40,8 @@ impl Reading<'_> {
             .flat_map(|it| index.tops_with_value(it.entry.text()));
         revised.tops.extend(with_values.cloned());
         let mut desired = known.desired.clone();
-        for declared in mounts.iter().filter(|declared| has_changed(declared, &changes)) {
-            match self.patch(&desired, declared, mounts, &changes) {
+        for declared in mounts.iter().filter(|declared| has_changed(declared, changes)) {
+            match self.patch(&desired, declared, mounts, changes) {
                 Some((patched, written)) => (desired, bytes) = (patched, bytes + written),
                 None => drop(revised.tops.insert(top_of(declared).into())),
             }
@@ -70,7 +69,7 @@ impl Reading<'_> {
         let entries = places.iter().map(|place| Entry::clone(&listing.files[*place]));
         let texts = self
             .mirror
-            .contents(self.revision, entries.collect(), self.limits)?;
+            .contents(self.revision, entries.collect(), &self.limits)?;
         Some(places.into_iter().zip(texts).collect())
     }
 
@@ -80,7 +79,7 @@ impl Reading<'_> {
         if changes.iter().all(|changed| changed.how == How::Modified) {
             return Some((old.clone(), (0..old.files.len()).map(Some).collect()));
         }
-        let listed = self.mirror.list_tree_files(self.revision, self.limits).ok()?;
+        let listed = self.mirror.list_tree_files(self.revision, &self.limits).ok()?;
         let new = Listing::new(listed, &known.settings.mounts);
         let before = new
             .files

@@ -10,9 +10,10 @@ use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::chunks::ChunkReader;
-use super::commit_tree::{Indexing, NoTree, Reading, complete_files};
+use super::commit_tree::{CommitTree, Indexing, NoTree, Reading, complete_files};
 use super::file_values::with_file_values;
 use super::git_failure::failure;
+use super::kept_tree::{KeptTree, is_worth_keeping};
 use super::known_trees::{KnownCommit, KnownTrees};
 use super::mounts::{content, mounted};
 use super::outline_file::OutlineFile;
@@ -39,6 +40,8 @@ pub struct RepositorySource {
     known: Option<Arc<KnownTrees>>,
     /// A commit that is no longer kept there: it is freed after the operation.
     displaced: Option<Arc<KnownCommit>>,
+    /// What [`RepositorySource::keep_tree`] writes, and where.
+    unkept: Option<(KeptTree, Revision, CommitTree)>,
 }
 
 impl RepositorySource {
@@ -54,6 +57,7 @@ impl RepositorySource {
             related: None,
             known: None,
             displaced: None,
+            unkept: None,
         }
     }
 
@@ -195,46 +199,83 @@ impl RepositorySource {
         if let Some(known) = self.known_tree(revision, rules) {
             return Ok(known);
         }
-        let (known, path, limits) = (self.known.clone(), self.options.path.clone(), self.limits.clone());
-        let nearest = known
-            .as_ref()
-            .and_then(|known| known.nearest(revision, &path, rules));
-        let mut reading = Reading {
-            mirror: self.mirror_with(revision)?,
-            revision,
-            limits: &limits,
-            rules,
+        let chunks = || ChunkReader::new(Arc::clone(rules), Arc::clone(progress), Arc::clone(expected));
+        let read = match self.known.clone() {
+            Some(known) => self.read_after(&known, revision, rules, chunks),
+            None => self.read_once(revision, rules, chunks),
         };
-        let revised = nearest
-            .as_ref()
-            .and_then(|old| reading.revise(&old.revision, &old.tree));
-        let read = revised.map(Ok).unwrap_or_else(|| {
-            let chunks = ChunkReader::new(Arc::clone(rules), Arc::clone(progress), Arc::clone(expected));
-            let indexing = if known.is_some() {
-                Indexing::on
-            } else {
-                Indexing::off
-            };
-            let mut tree = reading.all(indexing(chunks))?;
-            // What it has in common with the one before is kept once, and is known to be the same.
-            nearest.inspect(|old| tree.desired.tree.share(&old.tree.desired.tree));
-            Ok(tree)
+        match read {
+            Ok(answer) => Ok(answer),
+            Err(NoTree::Invalid(diagnostics)) => Ok(Answer::Invalid(diagnostics)),
+            Err(NoTree::Failed(failure)) => Err(failure),
+        }
+    }
+
+    /// Reads a commit as a change to one in memory, if that is possible, and keeps it there.
+    fn read_after(
+        &mut self,
+        known: &KnownTrees,
+        revision: &Revision,
+        rules: &Arc<Rules>,
+        chunks: impl FnOnce() -> ChunkReader,
+    ) -> Result<Answer, NoTree> {
+        let nearest = known.nearest(revision, &self.options.path, rules);
+        let mut reading = self.reading(revision, rules)?;
+        let revised = nearest.as_ref().and_then(|old| {
+            let changes = reading.mirror.changes(&old.revision, revision)?;
+            reading.revise(&old.tree, &changes)
         });
-        let tree = match read {
-            Ok(tree) => tree,
-            Err(NoTree::Invalid(diagnostics)) => return Ok(Answer::Invalid(diagnostics)),
-            Err(NoTree::Failed(failure)) => return Err(failure),
+        let tree = match revised {
+            Some(tree) => tree,
+            None => {
+                let mut tree = reading.all(Indexing::new(chunks(), |_| true))?;
+                // What it has in common with the one before is kept once, and is known to be the same.
+                nearest.inspect(|old| tree.desired.tree.share(&old.tree.desired.tree));
+                tree
+            }
         };
-        let (answer, revision, rules) = (tree.answer(), revision.clone(), Arc::clone(rules));
-        self.displaced = known.and_then(|known| {
-            known.keep(KnownCommit {
-                revision,
-                path,
-                rules,
-                tree,
-            })
+        let answer = tree.answer();
+        self.displaced = known.keep(KnownCommit {
+            revision: revision.clone(),
+            path: self.options.path.clone(),
+            rules: Arc::clone(rules),
+            tree,
         });
         Ok(answer)
+    }
+
+    /// Reads a commit as a change to the one that is kept in the mirror, if that pays.
+    fn read_once(
+        &mut self,
+        revision: &Revision,
+        rules: &Rules,
+        chunks: impl FnOnce() -> ChunkReader,
+    ) -> Result<Answer, NoTree> {
+        let kept = KeptTree::of(&self.options.mirror, &self.options.path, rules);
+        let mut reading = self.reading(revision, rules)?;
+        if let Some(tree) = kept.revised(&mut reading) {
+            return Ok(tree.answer());
+        }
+        let tree = reading.all(Indexing::new(chunks(), is_worth_keeping))?;
+        let answer = tree.answer();
+        self.unkept.get_or_insert((kept, revision.clone(), tree));
+        Ok(answer)
+    }
+
+    fn reading<'a>(&'a mut self, revision: &'a Revision, rules: &'a Rules) -> Result<Reading<'a>, Failure> {
+        Ok(Reading {
+            limits: self.limits.clone(),
+            mirror: self.mirror_with(revision)?,
+            revision,
+            rules,
+        })
+    }
+
+    /// Keeps the first tree for which all files were read in the mirror, for later processes, if that pays.
+    pub fn keep_tree(&mut self) {
+        if let Some((kept, revision, tree)) = self.unkept.take() {
+            kept.keep(revision, &tree);
+        }
     }
 
     /// Returns what a commit desires, if it was read before: git is not asked.

@@ -46,10 +46,10 @@ pub enum How {
 }
 
 impl Mirror {
-    /// Returns what differs below the directory of the tree files, if the mirror has [gits that stay](Mirror::asking).
+    /// Returns what differs below the directory of the tree files.
     pub fn changes(&self, old: &Revision, new: &Revision) -> Option<Vec<Changed>> {
         let is_complete = |printed: &[u8]| matches!(printed.strip_suffix(END.as_bytes()), Some([] | [.., 0]));
-        let git = &self.lasting.as_ref()?.diff_tree;
+        let git = &self.lasting.clone().unwrap_or_default().diff_tree;
         let printed = self.ask(git, &DIFF_TREE, format!("{new} {old}\n{END}"), is_complete)?;
         let above: String = self.directory.iter().map(|name| format!("{name}/")).collect();
         let mut fields = printed.split(|byte| *byte == 0);

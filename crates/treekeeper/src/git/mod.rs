@@ -52,6 +52,7 @@ pub use lasting::LastingGits;
 pub use listing::{Entry, read_listing};
 pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, ReadLimits};
+pub(crate) use read::is_tree_file;
 pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
 pub use server_path::server_path;
 pub use text::escape;

@@ -225,7 +225,10 @@ impl Place {
             .open(self.beside(extension));
         let _ = file.and_then(|file| {
             file.write_all_at(text.as_bytes(), 0)?;
-            file.set_len(text.len() as u64)
+            match file.metadata()?.len() > text.len() as u64 {
+                true => file.set_len(text.len() as u64),
+                false => Ok(()),
+            }
         });
     }
 

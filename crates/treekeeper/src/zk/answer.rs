@@ -3,15 +3,24 @@
 use treekeeper_core::exchange::{Fault, Found, Stat};
 use treekeeper_core::model::SharedBytes;
 use treekeeper_core::operation::OpFault;
-use zookeeper_client::{Error, MultiReadResult};
+use zookeeper_client::{Error, MultiReadReply, MultiReadResult};
 
 use super::error::{about, op_fault};
 use super::{Session, ZkError};
 
-/// Returns the result of one part of a multi-read; `keep` stores its data.
-pub(super) fn found(result: MultiReadResult, keep: impl FnOnce(Vec<u8>) -> SharedBytes) -> Found {
+/// Returns the results of a multi-read; their data share one buffer.
+pub(super) fn found(reply: MultiReadReply) -> Vec<Found> {
+    let all = SharedBytes::from(reply.data);
+    reply
+        .results
+        .into_iter()
+        .map(|result| one_found(result, &all))
+        .collect()
+}
+
+fn one_found(result: MultiReadResult, all: &SharedBytes) -> Found {
     match result {
-        MultiReadResult::Data { data, stat } => Found::Data(keep(data), stat_of(&stat)),
+        MultiReadResult::Data { data, stat } => Found::Data(all.part(data.start, data.end), stat_of(&stat)),
         MultiReadResult::Children { children } => Found::Children(children),
         MultiReadResult::Error { err: Error::NoNode } => Found::Absent,
         MultiReadResult::Error { err } => Found::Refused(op_fault(&err)),

@@ -9,7 +9,7 @@ use futures_util::future::join;
 use treekeeper_core::exchange::{
     Ask, Created, Delivery, Exchange, Found, Heard, Multi, Need, NewNode, Read, Step, Write,
 };
-use treekeeper_core::model::{SharedBytes, ZnodePath, Zxid};
+use treekeeper_core::model::{ZnodePath, Zxid};
 use zookeeper_client::{Acls, CreateMode, Error, MultiWriteError, MultiWriteResult, MultiWriter};
 
 use super::acl::NewAcls;
@@ -129,13 +129,13 @@ impl Session {
             Err(Error::Unimplemented) => return Ok(Heard::Unsupported),
             results => results?,
         };
+        let results = found(results);
         if results.len() != reads.len() {
             let (answers, reads) = (results.len(), reads.len());
             let message = format!("{answers} answers to {reads} questions");
             return Err(Error::UnexpectedError(message));
         }
-        let found = results.into_iter().map(|result| found(result, SharedBytes::from));
-        Ok(Heard::Found(found.collect()))
+        Ok(Heard::Found(results))
     }
 
     async fn create(&self, node: &NewNode) -> Result<Created, Error> {

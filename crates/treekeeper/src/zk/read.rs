@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use treekeeper_core::exchange::{Batch, Expected, Found, ReadLimits, ReadMethod, TreeReader, What};
-use treekeeper_core::model::{ChunkBuilder, DesiredNode, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_core::model::{DesiredNode, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::{OpFault, Scope};
-use zookeeper_client::{Error, MultiReadResult};
+use zookeeper_client::Error;
 
 use super::answer::{found, stat_of};
 use super::{Session, ZkError};
@@ -195,20 +195,5 @@ async fn read_many(session: &Session, batch: &Batch) -> Result<Option<Vec<Found>
         }
     };
     let first = batch.first_path();
-    let Some(results) = session.repeat("reading", first, request).await? else {
-        return Ok(None);
-    };
-    let data = results.iter().map(|result| match result {
-        MultiReadResult::Data { data, .. } => data.as_slice(),
-        _ => &[],
-    });
-    // The answers are dropped soon; their data is kept in one chunk.
-    let mut builder = ChunkBuilder::with_capacity(data.clone().map(<[u8]>::len).sum());
-    let places: Vec<_> = data.map(|data| builder.push(data)).collect();
-    let chunk = builder.finish();
-    let found = results
-        .into_iter()
-        .zip(places)
-        .map(|(result, place)| found(result, |_| chunk.part(place)));
-    Ok(Some(found.collect()))
+    Ok(session.repeat("reading", first, request).await?.map(found))
 }

@@ -88,8 +88,9 @@ pub struct TreeReader {
     limits: ReadLimits,
     tree: LiveTree,
     pending: VecDeque<Pending>,
-    /// Znodes with unknown children; requested last, since expected children may still be coming.
-    parents: VecDeque<Below>,
+    /// Znodes with unknown children; requested last, since expected children may still be coming. Depth first:
+    /// neighbours in the tree are neighbours in memory, here and in the server.
+    parents: Vec<Below>,
     guesses: Guesses,
     /// Mean bytes of an answer so far, to size the next batch.
     answer_bytes: usize,
@@ -107,7 +108,7 @@ impl TreeReader {
             limits,
             tree,
             pending: VecDeque::new(),
-            parents: VecDeque::new(),
+            parents: Vec::new(),
             guesses: Guesses::default(),
             answer_bytes: ANSWER_BYTES_AT_FIRST,
             soonest: None,
@@ -206,7 +207,7 @@ impl TreeReader {
                 node,
                 children,
                 expected: known,
-            } = self.parents.pop_front()?;
+            } = self.parents.pop()?;
             let known = known.or_else(|| expected.find(&self.tree, node));
             match (children, known) {
                 (Some((children, pzxid)), Some(known)) if children == known.count() => {
@@ -290,7 +291,7 @@ impl TreeReader {
                 self.answer_bytes = (self.answer_bytes * 15 + data.len() + ANSWER_BYTES) / 16;
                 self.set(node, data, &stat);
                 if stat.children > 0 && what != (What::Data { descend: false }) {
-                    self.parents.push_back(Below {
+                    self.parents.push(Below {
                         node,
                         children: Some((stat.children, stat.pzxid)),
                         expected,
@@ -302,7 +303,7 @@ impl TreeReader {
         if let What::Guess(guessed) = what
             && self.guesses.answer(guessed, czxid) == Verdict::Wrong
         {
-            self.parents.push_back(Below {
+            self.parents.push(Below {
                 node: self.tree.parent(node),
                 children: None,
                 expected: None,

@@ -136,7 +136,7 @@ fn what_is_as_expected_is_never_listed() {
 fn a_wrong_guess_is_put_right_by_a_listing() {
     let (tree, asked) = read(Server::of(&TREE), &expected(&["/a/x/1", "/a/z"]), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
-    insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/z, guess /a/x/1, ls /a, get /a/y");
+    insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/z, ls /a, guess /a/x/1, get /a/y");
     let (tree, asked) = read(Server::of(&TREE), &expected(&["/a/x", "/a/y", "/a/z"]), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
     insta::assert_snapshot!(asked, @"get /a, ls /a, get /a/x, get /a/y, ls /a/x, get /a/x/1");

@@ -73,8 +73,11 @@ const TOKENS: [(&str, usize); 56] = [
 
 /// Adds what is found in `text`.
 pub fn find(text: &str, found: &mut Vec<Range<usize>>) {
-    pem(text.as_bytes(), found);
-    user_information(text, found);
+    // Most texts are short, and have neither the capitals that keys begin with nor an `@`.
+    if text.bytes().any(|byte| matches!(byte, b'B' | b'P' | b'@')) {
+        pem(text.as_bytes(), found);
+        user_information(text, found);
+    }
     tokens(text, found);
 }
 

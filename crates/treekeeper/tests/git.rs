@@ -300,7 +300,7 @@ fn a_git_that_stays_says_what_others_do_and_is_started_once() {
             push(&repository.commit(&[("a.zk", "/a3"), ("b.zk", "/b")])),
             push(&link()),
         ];
-        assert_eq!(starts, [1, 0, 0], "{format}");
+        assert_eq!(starts, [2, 0, 0], "cat-file and diff-tree, with {format}");
         join_another_history(&repository, ("c.zk", "/c"));
         let merged = repository.git(&["rev-parse", "HEAD"]);
         assert!(push(&merged) > 0, "the other root counts");

@@ -14,7 +14,7 @@ use treekeeper::app::request::SyncRequest;
 use treekeeper::app::status;
 use treekeeper::app::sync::{drift, sync};
 use treekeeper::app::syncer::Syncer;
-use treekeeper::engine::{Job, Link, drive, updates};
+use treekeeper::engine::{CacheClient, Job, Link, drive, updates};
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::Plan;
 use treekeeper_testkit::random::Random;
@@ -190,4 +190,32 @@ fn what_is_remembered_is_what_a_new_session_reads() {
         daemon.check(&format!("round {round}: {what}"));
     }
     assert!(deployed > ROUNDS / 10, "{deployed} syncs have changed something");
+}
+
+#[test]
+fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_written() {
+    const MULTI_READ: i32 = 22;
+    let mut daemon = Daemon::new();
+    let chain: String = (0..30).map(|depth| format!("{:depth$}/n\n", "")).collect();
+    daemon.scene.repository.commit(&[("a.zk", &chain)]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    daemon.check("after the sync");
+    let (cache, mut requests) = CacheClient::new();
+    let mut reader = wait(Link::open(daemon.syncer.access())).unwrap().borrowing(cache);
+    let deployed = wait(status::deployed(reader.session())).unwrap();
+    daemon.scene.session.set("/n/n", b"{\"by\":\"hand\"}");
+    let job = drift(&daemon.syncer, &daemon.repository, &deployed, None);
+    let (updates, _) = updates();
+    let (before, cancel) = (daemon.scene.proxy.frames(MULTI_READ), CancellationToken::new());
+    let (receipt, ()) = wait(async {
+        let lending = async { daemon.link.lend(requests.recv().await.unwrap()).await };
+        tokio::join!(Box::pin(drive(job, &mut reader, &updates, &cancel)), lending)
+    });
+    // Reading the tree takes a request for each level.
+    assert!((1..10).contains(&(daemon.scene.proxy.frames(MULTI_READ) - before)));
+    let (plan, zxid) = (receipt.plan.unwrap(), reader.zxid());
+    assert_eq!(plan.changes.len(), 1);
+    // Nobody answers now, as when the daemon is busy.
+    assert_eq!(daemon.drift(&mut reader), plan);
+    assert!(zxid.is_some() && reader.zxid() == zxid);
 }

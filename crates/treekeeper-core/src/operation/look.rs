@@ -83,15 +83,13 @@ impl Operation {
         let Some(desired) = &self.files.desired else {
             return BTreeSet::new();
         };
-        // Both are sorted, and nearly always the same.
-        let mut defined = desired.roots.keys().peekable();
+        let defined = desired.roots.keys().map(|root| &**root);
+        if state.orphans.is_empty() && state.roots.iter().map(String::as_str).eq(defined) {
+            return BTreeSet::new();
+        }
         state
             .roots
             .union(&state.orphans)
-            .filter(|root| {
-                while defined.next_if(|other| other.as_ref() < root.as_str()).is_some() {}
-                defined.next_if(|other| other.as_ref() == root.as_str()).is_none()
-            })
             .filter(|root| !desired.defines(root))
             .map(|root| root.as_str().into())
             .collect()

@@ -4,6 +4,7 @@
 //! Beside it is the same transaction with its lock, on a bare socket and after a fetch as well, since a server waits for a
 //! disk that git has just written to. The daemon as a process is measured in `following`.
 
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -24,15 +25,16 @@ use treekeeper_core::report::drift::Compared;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::repository::Repository;
 
-use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::plot::Series;
 use crate::process;
 use crate::program::Program;
 use crate::raw::{self, Raw};
-use crate::server::{READ_OPERATIONS, READS_IN_FLIGHT, add_read, runtime};
+use crate::server::{READ_MIN, READS_IN_FLIGHT, read_frames, runtime};
 use crate::shape::{Files, GROUP_ZNODES, Shape, paths};
 use crate::support::other_client::OtherClient;
+use crate::tree_text::tree_text;
+use crate::{Options, SEED};
 
 const QUEUE: &str = "/ZktoolsLocks/,hosts";
 /// About as long as a sync takes from the end of the fetch until it asks for the lock: a server that was idle for that long
@@ -43,8 +45,10 @@ const BEFORE_LOCK: Duration = Duration::from_millis(4);
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) -> Series {
     let mut curve = Vec::new();
     for znodes in sizes(options) {
-        let mut scene = Scene::new(znodes, zookeeper);
-        let (one, raw) = scene.syncs(options.runs, 1);
+        let repository = Repository::new();
+        let mut files = Files::commit(&repository, Shape::SmallFiles, znodes);
+        let mut scene = Scene::new(repository, zookeeper);
+        let (one, raw) = scene.syncs(&mut files, options.runs, 1);
         report.add(
             &format!("serve: 1 of {znodes} znodes changed, from fetched to applied"),
             one.ms(),
@@ -53,7 +57,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) ->
             Budget::AtMost(3.0),
         );
         if znodes >= options.znodes {
-            let (many, raw) = scene.syncs(options.runs, 1_000);
+            let (many, raw) = scene.syncs(&mut files, options.runs, 1_000);
             report.add(
                 &format!("serve: 1000 of {znodes} znodes changed, from fetched to applied"),
                 many.ms(),
@@ -61,12 +65,26 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) ->
                 many.median() / raw.median(),
                 Budget::AtMost(1.5),
             );
-            scene.scans(options.runs, report);
+            scene.scans(
+                options.runs,
+                &format!("{znodes} znodes in files of 1000"),
+                Budget::None,
+                report,
+            );
         }
         curve.push((znodes, one.median()));
-        scene.runtime.block_on(scene.link.close());
-        scene.program.empty_again(znodes);
+        scene.end(znodes);
     }
+    let (repository, znodes) = (Repository::new(), options.znodes * 10);
+    repository.commit(&[("tree.zk", &tree_text(znodes, SEED, 0, 1))]);
+    let mut scene = Scene::new(repository, zookeeper);
+    scene.scans(
+        options.runs,
+        &format!("the {znodes} znodes of `read`"),
+        Budget::AtLeast(READ_MIN),
+        report,
+    );
+    scene.end(znodes);
     let (least, greatest) = (curve[0], curve[curve.len() - 1]);
     report.add(
         &format!("serve: 1 znode changed, {} to {} znodes", least.0, greatest.0),
@@ -90,8 +108,6 @@ pub fn sizes(options: &Options) -> [usize; 3] {
 /// A repository and a cluster that is synced from it on one session.
 struct Scene {
     program: Program,
-    files: Files,
-    znodes: usize,
     syncer: Syncer,
     source: Source,
     runtime: Runtime,
@@ -102,8 +118,8 @@ struct Scene {
 }
 
 impl Scene {
-    fn new(znodes: usize, zookeeper: &ZooKeeper) -> Scene {
-        let (connect, repository) = (zookeeper.chroot(), Repository::new());
+    fn new(repository: Repository, zookeeper: &ZooKeeper) -> Scene {
+        let connect = zookeeper.chroot();
         let settings = Settings::read(&Overrides {
             zookeeper: Some(connect.clone()),
             url: Some(repository.url()),
@@ -117,9 +133,7 @@ impl Scene {
         let (syncer, runtime) = (syncer.expect("a syncer"), runtime());
         let link = runtime.block_on(Link::open(syncer.access()));
         let mut scene = Scene {
-            files: Files::commit(&repository, Shape::SmallFiles, znodes),
             program: Program::of(repository, &connect),
-            znodes,
             syncer,
             source: settings.repository().expect("a repository").remembering(),
             runtime,
@@ -133,14 +147,19 @@ impl Scene {
         scene
     }
 
+    fn end(self, znodes: usize) {
+        self.runtime.block_on(self.link.close());
+        self.program.empty_again(znodes);
+    }
+
     fn fetch(&self) {
         let fetched = self.source.source(None).fetch(&KnownCommits::default());
         fetched.expect("the commit is fetched");
     }
 
     /// Commits a change, fetches it, and returns the seconds until its sync is seen.
-    fn sync(&mut self, changed: usize) -> f64 {
-        let revision = self.files.change(self.program.repository(), changed);
+    fn sync(&mut self, files: &mut Files, changed: usize) -> f64 {
+        let revision = files.change(self.program.repository(), changed);
         self.fetch();
         let request = SyncRequest {
             revision: Some(revision),
@@ -173,11 +192,11 @@ impl Scene {
 
     /// Changes this many znodes again and again, each time in another file, and returns the seconds of the syncs, and those
     /// of what they come to as frames.
-    fn syncs(&mut self, runs: usize, changed: usize) -> (Samples, Samples) {
+    fn syncs(&mut self, files: &mut Files, runs: usize, changed: usize) -> (Samples, Samples) {
         let (mut ours, mut bare) = (Vec::new(), Vec::new());
         // The first one finds nothing known of plans.
         for run in 0..=runs {
-            let took = self.sync(changed);
+            let took = self.sync(files, changed);
             self.program.repository().commit_index("No change");
             self.fetch();
             let raw = self.raw(changed);
@@ -257,13 +276,14 @@ impl Scene {
     }
 
     /// Measures a new session's first comparison, with its watches, alternating with frames that read the same.
-    fn scans(&mut self, runs: usize, report: &mut Report) {
-        let mut reads = Vec::new();
-        for group in 0..self.znodes / GROUP_ZNODES {
-            reads.push(Reads::Children(format!("{}/t{group}", self.chroot)));
-            reads.extend(paths(group).map(|path| Reads::Data(format!("{}{path}", self.chroot))));
-        }
-        let frames: Vec<_> = reads.chunks(READ_OPERATIONS).map(raw::multi_read).collect();
+    fn scans(&mut self, runs: usize, tree: &str, budget: Budget, report: &mut Report) {
+        let deployed = self.look().1.revision.expect("a commit");
+        let desired = self
+            .source
+            .source(None)
+            .tree_in_mirror(&deployed, &Arc::default());
+        let desired = desired.ok().flatten().expect("a tree");
+        let frames = read_frames(&self.chroot, &desired);
         let turn = |_| {
             let new = self.runtime.block_on(Link::open(self.syncer.access()));
             let old = std::mem::replace(&mut self.link, new.expect("a session").remembering());
@@ -271,17 +291,17 @@ impl Scene {
             let mut raw = Raw::connect(&self.address);
             let (bare, ()) = timed(|| raw.exchange(&frames, READS_IN_FLIGHT));
             let (ours, receipt) = self.look();
-            assert_eq!(receipt.plan.map(|plan| plan.unchanged), Some(self.znodes));
+            assert_eq!(receipt.plan.map(|plan| plan.unchanged), Some(desired.tree.len()));
             (ours, bare)
         };
         let (ours, bare) = (0..runs).map(turn).unzip();
-        let kind = "serve: first scan, to watch, compare and ";
-        add_read(
-            kind,
-            self.znodes,
-            &Samples::new(ours),
-            &Samples::new(bare),
-            report,
+        let (ours, bare) = (Samples::new(ours), Samples::new(bare));
+        report.add(
+            &format!("serve: first scan and comparison of {tree}"),
+            ours.ms(),
+            format!("raw multi-reads of known paths: {}", bare.ms()),
+            bare.median() / ours.median(),
+            budget,
         );
     }
 }

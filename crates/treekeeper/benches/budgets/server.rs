@@ -18,13 +18,13 @@ use crate::raw::{self, Fence, Raw};
 use crate::support::locks::python;
 use crate::support::other_client::OtherClient;
 
-pub const READ_OPERATIONS: usize = 1_000;
+const READ_OPERATIONS: usize = 1_000;
 pub const READS_IN_FLIGHT: usize = 2;
 const WRITES_IN_FLIGHT: usize = 4;
 /// Paths that the original's pattern is tried on; all of them would take minutes.
 const SEQUENTIAL_SAMPLE: usize = 2_000;
 /// The required share of the speed of pre-encoded frames.
-const READ_MIN: f64 = 0.8;
+pub const READ_MIN: f64 = 0.8;
 const APPLY_MIN: f64 = 0.7;
 const LOCK: &str = "/lock";
 const STATE: &str = "/state";
@@ -261,7 +261,7 @@ impl Readers {
 }
 
 /// The operations of a walk: the data of every node, the children of those that have some.
-fn read_frames(connect: &str, desired: &DesiredTree) -> Vec<Vec<u8>> {
+pub fn read_frames(connect: &str, desired: &DesiredTree) -> Vec<Vec<u8>> {
     let (_, chroot) = split(connect);
     let tree = &desired.tree;
     let mut operations = Vec::new();

@@ -6,7 +6,7 @@ use treekeeper_core::model::Revision;
 use treekeeper_core::treefile::SourceFile;
 
 use super::below::{Below, OfCommit};
-use super::listing::{Entry, kind_of};
+use super::listing::{Changed, Entry, How, kind_of};
 use super::mirror::Mirror;
 use super::object_id::ObjectId;
 use super::objects::BLOBS_MAX;
@@ -25,34 +25,48 @@ const DIFF_TREE: [&str; 9] = [
     "--no-renames",
     "--ignore-submodules=none",
 ];
-/// Git echoes a line that names no object, and no path begins like this one.
+/// Git echoes a line that names no object, and no path begins like this one. It also comes first: a git that has
+/// echoed it is started again if it dies of a missing commit.
 const END: &str = "/\n";
-
-/// Anything but a directory that differs between two commits.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Changed {
-    /// What is there now, without a size, named from the directory of the tree files on.
-    pub entry: Entry,
-    pub how: How,
-}
-
-/// How an entry differs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum How {
-    /// It is new, or of another kind than before.
-    Added,
-    Modified,
-    Removed,
-}
 
 impl Mirror {
     /// Returns what differs below the directory of the tree files.
-    pub fn changes(&self, old: &Revision, new: &Revision) -> Option<Vec<Changed>> {
-        let is_complete = |printed: &[u8]| matches!(printed.strip_suffix(END.as_bytes()), Some([] | [.., 0]));
+    pub fn changes(&mut self, old: &Revision, new: &Revision) -> Option<Vec<Changed>> {
+        match self.compared.take() {
+            Some((from, to, changes)) if (&from, &to) == (old, new) => Some(changes),
+            _ => self.diff_tree(old, new),
+        }
+    }
+
+    /// Does other work while a git that stays compares two commits, which [`Mirror::changes`] then finds cached.
+    pub(super) fn comparing<T>(
+        &mut self,
+        old: Option<&Revision>,
+        new: &Revision,
+        work: impl FnOnce(&Mirror) -> T,
+    ) -> T {
+        let Some(old) = old.filter(|_| self.lasting.is_some()) else {
+            return work(self);
+        };
+        let (done, changes) = std::thread::scope(|scope| {
+            let changes = scope.spawn(|| self.diff_tree(old, new));
+            (work(self), changes.join().unwrap_or_default())
+        });
+        self.compared = changes.map(|changes| (old.clone(), new.clone(), changes));
+        done
+    }
+
+    fn diff_tree(&self, old: &Revision, new: &Revision) -> Option<Vec<Changed>> {
+        let is_complete = |printed: &[u8]| {
+            matches!(
+                printed.strip_suffix(END.as_bytes()),
+                Some([b'/', b'\n'] | [.., 0])
+            )
+        };
         let git = &self.lasting.clone().unwrap_or_default().diff_tree;
-        let printed = self.ask(git, &DIFF_TREE, format!("{new} {old}\n{END}"), is_complete)?;
+        let printed = self.ask(git, &DIFF_TREE, format!("{END}{new} {old}\n{END}"), is_complete)?;
         let above: String = self.directory.iter().map(|name| format!("{name}/")).collect();
-        let mut fields = printed.split(|byte| *byte == 0);
+        let mut fields = printed.strip_prefix(END.as_bytes())?.split(|byte| *byte == 0);
         fields.next().filter(|id| *id == new.as_str().as_bytes())?;
         let mut changes = Vec::new();
         while let (Some(record), Some(path)) = (fields.next(), fields.next()) {

@@ -103,10 +103,11 @@ impl Mirror {
         root: Option<&Revision>,
     ) -> Result<(Revision, Option<Relation>), GitError> {
         let needed: Vec<&Revision> = deployed.into_iter().chain([revision]).collect();
-        self.place.note_needed(&needed);
-        if let (Some(deployed), Some(root)) = (deployed, root)
-            && self.is_next(deployed, revision)
-        {
+        let is_next = self.comparing(deployed, revision, |mirror| {
+            mirror.place.note_needed(&needed);
+            deployed.is_some_and(|deployed| mirror.is_next(deployed, revision))
+        });
+        if let Some(root) = root.filter(|_| is_next) {
             return Ok((root.clone(), Some(Relation::Forward)));
         }
         let (root, relation, entries) = self.repairing(|mirror| {

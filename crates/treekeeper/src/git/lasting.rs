@@ -38,7 +38,7 @@ enum State {
     #[default]
     Idle,
     Running(Process),
-    /// It ended without any answer: git is older than 2.36.
+    /// It ended without a word: git is too old for its arguments, as it is for `cat-file`'s before 2.36.
     Useless,
 }
 

@@ -35,6 +35,23 @@ impl Entry {
     }
 }
 
+/// Anything but a directory that differs between two commits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Changed {
+    /// What is there now, without a size, named from the directory of the tree files on.
+    pub entry: Entry,
+    pub how: How,
+}
+
+/// How an entry differs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum How {
+    /// It is new, or of another kind than before.
+    Added,
+    Modified,
+    Removed,
+}
+
 /// Whether to list the sizes of blobs, for which git has to read each object's header.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sizes {

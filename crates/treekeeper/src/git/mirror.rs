@@ -12,7 +12,7 @@ use treekeeper_core::model::Revision;
 use super::complaint::is_disk_full;
 use super::error::GitError;
 use super::lasting::LastingGits;
-use super::listing::{Entry, checked_directories};
+use super::listing::{Changed, Entry, checked_directories};
 use super::options::GitOptions;
 use super::place::{Hold, Lock, Place};
 use super::process::{Finished, Input, Invocation, Reach, Runner};
@@ -59,6 +59,8 @@ pub struct Mirror {
     pub(super) looked: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
     pub(super) entries: Option<(Revision, Vec<Entry>)>,
+    /// What differs between two commits, the older one first, cached likewise.
+    pub(super) compared: Option<(Revision, Revision, Vec<Changed>)>,
     /// Whether the mirror was already recreated because of damage: that is done once.
     renewed: bool,
     /// Whether it is decided how ssh is started.
@@ -102,6 +104,7 @@ impl Mirror {
             fetched: None,
             looked: None,
             entries: None,
+            compared: None,
             renewed: false,
             ssh_configured: false,
         })

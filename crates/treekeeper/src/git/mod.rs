@@ -41,7 +41,6 @@ mod version;
 
 pub use below::{Below, OfCommit, OfDirectory};
 pub use blame::Blamed;
-pub use changes::{Changed, How};
 pub use directory::{read_directory, read_files, read_settings, unread_files};
 pub use environment::Environment;
 pub use error::{EntryKind, GitError, HeadKind, Limit};
@@ -49,7 +48,7 @@ pub use file_sink::FileSink;
 pub use halt::Halt;
 pub use history::{Ahead, CommitInfo, Described, Relation};
 pub use lasting::LastingGits;
-pub use listing::{Entry, read_listing};
+pub use listing::{Changed, Entry, How, read_listing};
 pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, ReadLimits};
 pub(crate) use read::is_tree_file;

@@ -285,7 +285,14 @@ impl Spelled {
             let rest = &self.letters[end..edge.copied().unwrap_or(end)];
             rest != "ed" && !OTHER_WORDS.iter().any(|other| rest.starts_with(other))
         };
-        ANYWHERE.iter().any(|secret| {
+        // Preparing a search costs more than a look at a short name.
+        let may_occur = |secret: &&&str| {
+            self.letters
+                .as_bytes()
+                .windows(2)
+                .any(|pair| secret.as_bytes().starts_with(pair))
+        };
+        ANYWHERE.iter().filter(may_occur).any(|secret| {
             let mut places = self.letters.match_indices(secret);
             places.any(|(place, _)| is_word(place + secret.len()))
         })

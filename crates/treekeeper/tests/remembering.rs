@@ -142,6 +142,21 @@ fn a_host_that_may_not_be_read_is_not_missed() {
 }
 
 #[test]
+fn a_host_that_may_no_longer_be_read_is_not_believed() {
+    let mut daemon = Daemon::new();
+    let commit = daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    let converged = format!("{{\"version\":\"{commit}\"}}");
+    daemon.scene.session.create("/hosts/web", converged.as_bytes());
+    daemon.check("the host is known");
+    let acls = [Acl::new(Permission::WRITE, AuthId::anyone())];
+    wait(daemon.scene.session.client().set_acl("/hosts/web", &acls, None)).unwrap();
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    let receipt = daemon.sync();
+    assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
+}
+
+#[test]
 fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
     let mut daemon = Daemon::new();
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);

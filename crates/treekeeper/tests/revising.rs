@@ -58,7 +58,7 @@ const FILES: [(&str, &[&str]); 22] = [
         &[
             "/b\n  y = 1\n",
             "/b\n  y = 2\n/o\n",
-            "/m\n  y = @'value'\n",
+            "/m\n  y = @r'value'\n",
             ABSENT,
         ],
     ),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{SharedBytes, Tree, ZnodePath};
+use super::{ChunkBuilder, NodeId, SharedBytes, Tree, ZnodePath};
 
 /// What treekeeper may do at a top-level node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -46,7 +46,37 @@ pub struct Mounted {
     pub trims: bool,
 }
 
+/// Bytes of data that are copied for one commit: a buffer that is kept for more is not kept for nothing.
+const COPIED_BYTES_MAX: usize = 64 << 20;
+
 impl DesiredTree {
+    /// Prepares a tree to be kept after `older`: equal top-level znodes are shared with it, and the others get buffers of
+    /// their own, since each may outlive all else that was read with it.
+    pub fn follow(&mut self, older: &DesiredTree) {
+        let tree = &mut self.tree;
+        tree.share(&older.tree);
+        let tops = tree.children(tree.root()).zip(tree.places_in(&older.tree));
+        let new: Vec<NodeId> = tops
+            .filter_map(|(top, place)| place.is_none().then_some(top))
+            .collect();
+        let mut room = COPIED_BYTES_MAX;
+        for top in new {
+            let ids: Vec<NodeId> = tree.walk_from(top).collect();
+            let data = ids.iter().map(|id| &tree.content(*id).data);
+            let bytes: usize = data.clone().map(|data| data.len()).sum();
+            if bytes > room || data.clone().all(|data| data.buffer_bytes() <= 2 * bytes) {
+                continue;
+            }
+            room -= bytes;
+            let mut buffer = ChunkBuilder::with_capacity(bytes);
+            let places: Vec<_> = data.map(|data| buffer.push(data)).collect();
+            let buffer = buffer.finish();
+            for (id, place) in ids.into_iter().zip(places) {
+                tree.content_mut(id).data = buffer.part(place);
+            }
+        }
+    }
+
     /// Returns the name in `roots` under which a path is managed, the longest if there are several.
     pub fn root_of<'a>(&self, path: &'a ZnodePath) -> Option<&'a str> {
         let is_root = |name: &&str| self.roots.contains_key(*name);
@@ -96,5 +126,28 @@ impl DesiredTree {
     /// Returns whether the data at a path are those of a file as it is.
     pub fn is_mounted(&self, path: &ZnodePath) -> bool {
         self.mounted.iter().any(|mounted| path.is_within(&mounted.at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changed_znode_does_not_keep_the_buffer_of_a_complete_reading() {
+        let read = |text: &str| {
+            let all = SharedBytes::from(text.as_bytes());
+            let nodes = [all.part(0, 1), all.part(1, 9)].map(|data| DesiredNode { data });
+            DesiredTree {
+                tree: Tree::of_children(DesiredNode::default(), &[("a", 0), ("b", 0)], nodes).unwrap(),
+                roots: Arc::default(),
+                mounted: Vec::new(),
+            }
+        };
+        let (old, mut new) = (read("1the same"), read("2the same"));
+        new.follow(&old);
+        assert_eq!(new.tree.places_in(&old.tree), [None, Some(1)]);
+        let changed = &new.tree.contents().next().unwrap().data;
+        assert_eq!((&changed[..], changed.buffer_bytes()), (&b"2"[..], 1));
     }
 }

@@ -125,11 +125,7 @@ pub fn named_files(file: &SourceFile) -> Vec<String> {
 
 /// Returns the same for some statements of the tree file with this name.
 pub(crate) fn named_in_text(file: &str, text: &str) -> Vec<String> {
-    let names_any = |text: &str| {
-        [&b"@\""[..], b"@'"]
-            .iter()
-            .any(|sign| memchr::memmem::find(text.as_bytes(), sign).is_some())
-    };
+    let names_any = |text: &str| text.contains('@');
     if !names_any(text) {
         return Vec::new();
     }

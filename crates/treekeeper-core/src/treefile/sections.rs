@@ -3,7 +3,7 @@
 //! Judges nothing: whatever is wrong in a file is in one of its sections, and the parser finds it there.
 
 use super::lines::{self, Line, blank};
-use super::statements;
+use super::statements::{Length, length, may_be_long, statements};
 
 /// A top-level node with everything below it, or the text before the first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,12 @@ impl<'a> Section<'a> {
 pub fn sections(text: &str) -> Vec<Section<'_>> {
     let mut all = Vec::new();
     let (mut margin, mut start, mut name) = (None, 0, None);
+    let has_long_texts = may_be_long(text.as_bytes());
     for (at, statement) in statements(text) {
+        if has_long_texts && matches!(length(&text.as_bytes()[at..]), Length::Unclosed(_)) {
+            // To the parser all that follows is in this text.
+            break;
+        }
         // Only the beginning of most lines is looked at.
         let reach = margin.map_or(usize::MAX, |margin| margin + 1);
         let Some(indent) = statement.bytes().take(reach).position(|byte| !blank(byte)) else {
@@ -64,6 +69,12 @@ mod tests {
                 (Some("c"), " //c/d")
             ]
         );
+    }
+
+    #[test]
+    fn all_that_follows_an_unclosed_text_is_in_its_section() {
+        let text = "/a\n  x = '''\n/b\n";
+        assert_eq!(divided(text), [(None, ""), (Some("a"), text)]);
     }
 
     #[test]

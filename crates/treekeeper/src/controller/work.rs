@@ -85,6 +85,10 @@ impl Daemon {
         link: &mut Link,
         cancel: &CancellationToken,
     ) -> Result<(Ending, Drift), Problem> {
+        if !self.reconciler.is_comparing() {
+            // No comparison does it, and no cache is believed for ever.
+            link.rescan(self.settings.borrow().schedule.rescan);
+        }
         let request = SyncRequest::default();
         match work {
             Work::Join => Ok((Ending::Succeeded, self.drift())),

@@ -105,14 +105,23 @@ impl Link {
         }
     }
 
-    /// Answers another link's request from the watch cache, with everything that was written before it.
-    pub async fn lend(&mut self, request: CacheRequest) {
-        let is_wanted = request.connect == self.access.session.connect && !request.answer.is_closed();
-        // Any reply comes after the reports of what was written before it.
-        if is_wanted
-            && zk::read_own(&self.session, OWN_PATH).await.is_ok()
-            && let Ok(Some(tree)) = self.recall(&request.scope, request.desired.as_ref()).await
-        {
+    /// Answers another link's request from the watch cache, with everything that this session's server has applied.
+    /// Declines while the cache is empty, and ends when the other link stops waiting.
+    pub async fn lend(&mut self, mut request: CacheRequest) {
+        if request.connect != self.access.session.connect || self.zxid().is_none() {
+            return;
+        }
+        let recalling = async {
+            // Any reply comes after the reports of what was written before it.
+            zk::read_own(&self.session, OWN_PATH).await.ok()?;
+            self.recall(&request.scope, request.desired.as_ref()).await.ok()?
+        };
+        let tree = tokio::select! {
+            biased;
+            () = request.answer.closed() => None,
+            tree = recalling => tree,
+        };
+        if let Some(tree) = tree {
             let _ = request.answer.send((tree, self.zxid()));
         }
     }

@@ -45,6 +45,9 @@ impl Reading<'_> {
                 Some((patched, written)) => (desired, bytes) = (patched, bytes + written),
                 None => drop(revised.tops.insert(top_of(declared).into())),
             }
+            if bytes > self.limits.total_bytes_max {
+                return None;
+            }
         }
         let excerpts = self.excerpts(&revised, &listing, texts)?;
         let mut part = self.evaluate(excerpts).ok()?;
@@ -52,7 +55,7 @@ impl Reading<'_> {
             .iter()
             .filter(|declared| revised.tops.contains(top_of(declared)));
         part.desired = self.mount(part.desired, again.cloned().collect()).ok()?;
-        part.desired.tree.share(&desired.tree);
+        part.desired.follow(&desired);
         let (index, desired) = revised.finish(desired, &part, self.rules)?;
         bytes += self.mirror.take_bytes_below();
         (bytes <= self.limits.total_bytes_max).then(|| CommitTree {

@@ -229,8 +229,7 @@ impl RepositorySource {
             Some(tree) => tree,
             None => {
                 let mut tree = reading.all(Indexing::new(chunks(), |_| true))?;
-                // What it has in common with the one before is kept once, and is known to be the same.
-                nearest.inspect(|old| tree.desired.tree.share(&old.tree.desired.tree));
+                nearest.inspect(|old| tree.desired.follow(&old.tree.desired));
                 tree
             }
         };

@@ -61,13 +61,15 @@ impl LastingGit {
     ) -> Option<Vec<u8>> {
         let question = question.into_bytes();
         let mut state = locked(&self.state);
-        let mut process = match std::mem::replace(&mut *state, State::Useless) {
-            State::Useless => return None,
+        if matches!(*state, State::Useless) {
+            return None;
+        }
+        let mut process = match std::mem::take(&mut *state) {
             State::Running(mut process) if Some(process.mirror.as_path()) == invocation.repository => {
                 process.pipes.send(question);
                 process
             }
-            State::Running(_) | State::Idle => Process::start(runner, invocation, question)?,
+            _ => Process::start(runner, invocation, question)?,
         };
         let answer = process.answer(runner, invocation.stdout_bytes_max, is_complete);
         *state = match (&answer, process.has_answered || runner.is_halted()) {

@@ -8,7 +8,7 @@ use treekeeper_core::model::{LiveTree, ZnodePath};
 use treekeeper_core::operation::{Depth, Scope};
 
 use super::cluster::{read_cluster, reading, with_listed};
-use super::{ExpectedChildren, LiveCache, ReadMethod, Session, ZkError};
+use super::{ExpectedChildren, LiveCache, ReadMethod, Session, ZkError, observe};
 
 /// The nodes, and what they said last.
 #[derive(Default)]
@@ -28,8 +28,8 @@ impl KnownCluster {
 
     /// Returns what [`read_cluster`] does.
     ///
-    /// No client gets a report of a new znode that it may not read; once the lock `is_held`, a host must not be missed for
-    /// that.
+    /// No client gets a report of a znode that it may not read; once the lock `is_held`, nothing that a host says must be
+    /// missed for that.
     ///
     /// # Errors
     /// See [`read_cluster`].
@@ -89,13 +89,25 @@ impl KnownCluster {
     }
 }
 
-/// Returns whether a node has the children that are known of it.
+/// Returns whether a node has the children that are known of it, each as it is known.
 async fn is_complete(session: &Session, path: &ZnodePath, live: &LiveTree) -> Result<bool, ZkError> {
     let Some(id) = live.find(path) else {
         return Ok(false);
     };
     let list = || session.client.list_children(path.as_str());
-    let mut names = session.repeat("listing", path.as_str(), list).await?;
+    let known = || live.children(id).map(|child| live.name(child));
+    let scope = Scope {
+        subtrees: Vec::new(),
+        nodes: known().map(|name| path.join(name)).collect(),
+    };
+    let (mut names, read) = tokio::try_join!(
+        session.repeat("listing", path.as_str(), list),
+        observe(session, &scope, ReadMethod::Batched)
+    )?;
     names.sort_unstable();
-    Ok(live.children(id).map(|child| live.name(child)).eq(&names))
+    let is_same = |child: &ZnodePath| {
+        let [known, read] = [live, &read].map(|tree| tree.find(child).map(|id| tree.content(id).mzxid));
+        known == read
+    };
+    Ok(known().eq(&names) && scope.nodes.iter().all(is_same))
 }

@@ -100,21 +100,23 @@ impl Differ<'_> {
     /// Plans a top-level znode of both trees; returns what to remember if nothing has to change there.
     fn compare_top(&mut self, desired: NodeId, live: NodeId, place: usize) -> Option<Equal> {
         let reach = self.reach(desired, None);
+        let is_same = self.is_same(desired, live);
+        let is_equal_leaf = is_same && self.are_leaves(desired, live);
         let step = Step::Both {
             desired,
             live,
             reach,
-            is_same: self.is_same(desired, live),
+            is_same,
         };
-        if self.mounts.are_apart(reach) {
+        if !is_equal_leaf && self.mounts.are_apart(reach) {
             self.compare_apart(vec![step]);
             return None;
         }
         let (managed, unchanged) = (self.plan.managed, self.plan.unchanged);
         let (spared, noted) = (self.plan.spared.len(), self.noted());
-        match step {
-            Step::Both { is_same: true, .. } if self.are_leaves(desired, live) => self.count_unchanged(),
-            step => self.count_losses(step),
+        match is_equal_leaf {
+            true => self.count_unchanged(),
+            false => self.count_losses(step),
         }
         let equal = (self.noted() == noted).then(|| Equal {
             live: place,

@@ -114,6 +114,11 @@ impl ZnodePath {
         ZnodePath(path.into())
     }
 
+    /// Returns the path that a tree has spelled from its names, which are taken as they are.
+    pub(super) fn spelled(text: &str) -> ZnodePath {
+        ZnodePath(text.into())
+    }
+
     /// Returns the child called `name`, which is taken as it is.
     pub fn join(&self, name: &str) -> ZnodePath {
         let above = if self.is_root() { "" } else { self.as_str() };

@@ -323,16 +323,10 @@ impl<T> Tree<T> {
 
     /// Spells the node's path.
     pub fn path(&self, id: NodeId) -> ZnodePath {
-        let mut names = Vec::new();
-        let mut at = id;
-        while at != self.root() {
-            names.push(self.name(at));
-            at = self.parent(at);
-        }
-        names
-            .iter()
-            .rev()
-            .fold(ZnodePath::root(), |path, name| path.join(name))
+        // Room for most paths, so that the text doesn't grow name by name.
+        let mut text = String::with_capacity(128);
+        self.spell(id, &mut text);
+        ZnodePath::spelled(&text)
     }
 
     /// Appends the node's path to `text`; that of the root is `/`.

@@ -9,7 +9,6 @@ use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::SourceFile;
 
-use crate::print;
 use crate::repository::{Ancestry, Mirror, Repository};
 use crate::time::MILLISECOND;
 use crate::world::World;
@@ -66,14 +65,13 @@ impl Source<'_> {
         rules: &Rules,
         expected: &mut Expected,
     ) -> Result<Answer, Failure> {
-        let commit = self.repository.get(revision.as_str());
-        let commit = commit.ok_or_else(|| Failure::new("the commit is not there"))?;
-        let files = print::files(&commit).into_iter();
+        let files = self.repository.files(revision.as_str());
+        let files = files.ok_or_else(|| Failure::new("the commit is not there"))?;
         let file = |(name, text): (String, String)| SourceFile {
             name,
             bytes: text.into_bytes(),
         };
-        let files: Vec<_> = files.map(file).collect();
+        let files: Vec<_> = files.into_iter().map(file).collect();
         let names = files.iter().map(|file| file.name.clone()).collect();
         let sources: Vec<_> = files.iter().cloned().map(Arc::new).collect();
         let chunks = read_chunks(&sources, rules, self.chunk_bytes);

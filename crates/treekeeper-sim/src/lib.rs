@@ -28,3 +28,7 @@ pub mod world;
 
 pub use counts::{Counts, Violation};
 pub use scenario::{Options, run};
+
+/// A seed allocates small values all the time: with the C library's allocator that is a quarter of its time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

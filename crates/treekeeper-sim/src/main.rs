@@ -1,8 +1,14 @@
 //! Runs seeds: `treekeeper-sim [--seeds N] [--first SEED] [--seed S --trace] [--bug BUG]`.
 
+use std::ops::Range;
+
 use clap::Parser;
+use treekeeper_sim::programme::Programme;
 use treekeeper_sim::sabotage::Bug;
 use treekeeper_sim::{Options, programme};
+
+/// Seeds between two lines of progress.
+const STAGE_SEEDS: u64 = 10_000;
 
 /// Runs seeds of the simulator until one shows something wrong.
 #[derive(Parser)]
@@ -37,15 +43,32 @@ fn main() -> std::process::ExitCode {
         Some(seed) => (seed, 1),
         None => (arguments.first, arguments.seeds),
     };
-    let played = programme::play(first..first + seeds, &options, arguments.all);
-    played
-        .violations
-        .iter()
-        .for_each(|violation| println!("{violation}"));
+    let played = play_in_stages(first..first + seeds, &options, arguments.all);
     played
         .counts
         .iter()
         .for_each(|(what, count)| println!("{count:>10} {what}"));
     println!("{} seeds, {} violations", played.seeds, played.violations.len());
     std::process::ExitCode::from(u8::from(!played.violations.is_empty()))
+}
+
+/// Prints violations and progress after each stage, so that a run of hours that is interrupted can be continued.
+fn play_in_stages(seeds: Range<u64>, options: &Options, is_all: bool) -> Programme {
+    let mut all = Programme::default();
+    for first in seeds.clone().step_by(STAGE_SEEDS as usize) {
+        let end = seeds.end.min(first + STAGE_SEEDS);
+        let stage = programme::play(first..end, options, is_all);
+        for violation in &stage.violations {
+            println!("{violation}");
+        }
+        all.seeds += stage.seeds;
+        all.counts.merge(&stage.counts);
+        all.violations.extend(stage.violations);
+        if end == seeds.end || !(is_all || all.violations.is_empty()) {
+            break;
+        }
+        let violations = all.violations.len();
+        eprintln!("{violations} violations so far; an interrupted run continues with --first {end}");
+    }
+    all
 }

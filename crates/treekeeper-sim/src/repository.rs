@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use crate::commit::Commit;
+use crate::print;
 
 /// The remote that all mirrors fetch.
 #[derive(Clone, Debug)]
@@ -16,6 +17,8 @@ struct Inner {
     /// Every commit that the branch has named, the newest last.
     tips: Vec<String>,
     commits: BTreeMap<String, Rc<Commit>>,
+    /// The names and texts of the files of commits that were read: most are read many times.
+    files: BTreeMap<String, Vec<(String, String)>>,
 }
 
 /// The ancestry of one commit relative to another.
@@ -39,6 +42,7 @@ impl Repository {
             tips: vec![root.clone()],
             root,
             commits,
+            files: BTreeMap::new(),
         })))
     }
 
@@ -80,6 +84,14 @@ impl Repository {
     /// Returns a commit.
     pub fn get(&self, revision: &str) -> Option<Rc<Commit>> {
         self.0.borrow().commits.get(revision).cloned()
+    }
+
+    /// Returns the names and texts of a commit's files.
+    pub fn files(&self, revision: &str) -> Option<Vec<(String, String)>> {
+        let commit = self.get(revision)?;
+        let mut inner = self.0.borrow_mut();
+        let files = inner.files.entry(revision.to_owned());
+        Some(files.or_insert_with(|| print::files(&commit)).clone())
     }
 
     /// Returns a commit and its ancestors, newest first.

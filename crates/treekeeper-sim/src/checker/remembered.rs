@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::mirror::Node;
 use super::{Checker, Operation};
 
 /// The data, the data version and the session of a znode.
-type Seen = (Vec<u8>, i32, i64);
+type Seen<'a> = (&'a [u8], i32, i64);
 
 impl Checker {
     /// Compares what an operation takes for the subtrees at `roots` with what they are, except for znodes written `since`
@@ -15,27 +14,25 @@ impl Checker {
         &mut self,
         operation: Operation,
         roots: &[String],
-        seen: &BTreeMap<String, Seen>,
+        seen: &BTreeMap<String, Seen<'_>>,
         since: &BTreeSet<String>,
     ) {
         let live = roots.iter().flat_map(|root| {
             let top = self.mirror.nodes.get_key_value(root);
             top.into_iter().chain(self.mirror.below(root))
         });
-        let live: BTreeMap<&String, &Node> = live.collect();
-        let is_wrong = |path: &&String| match (live.get(*path), seen.get(*path)) {
-            (Some(node), Some((data, version, owner))) => {
-                node.version != *version || node.owner != *owner || node.data[..] != data[..]
+        let (mut wrong, mut found) = (Vec::new(), 0);
+        for (path, node) in live {
+            let seen = seen.get(path);
+            found += usize::from(seen.is_some());
+            if seen != Some(&(&node.data[..], node.version, node.owner)) {
+                wrong.push(path);
             }
-            (live, seen) => live.is_some() != seen.is_some(),
-        };
-        let mut paths = live
-            .keys()
-            .copied()
-            .chain(seen.keys().filter(|path| !live.contains_key(path)));
-        let wrong = paths
-            .find(|path| !since.contains(*path) && is_wrong(path))
-            .cloned();
+        }
+        if found < seen.len() {
+            wrong.extend(seen.keys().filter(|path| !self.mirror.nodes.contains_key(*path)));
+        }
+        let wrong = wrong.into_iter().find(|path| !since.contains(*path));
         if let Some(path) = wrong {
             let what = format!("operation {} remembers {path} as it is not", operation.0);
             self.blame("remembered", what);

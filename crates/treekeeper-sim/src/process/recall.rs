@@ -131,16 +131,14 @@ impl Session {
 }
 
 /// Returns the data, data version and session of each znode of a scope.
-fn seen(tree: &LiveTree, scope: &Scope) -> BTreeMap<String, (Vec<u8>, i32, i64)> {
+fn seen<'a>(tree: &'a LiveTree, scope: &Scope) -> BTreeMap<String, (&'a [u8], i32, i64)> {
     let tops = scope.subtrees.iter().filter_map(|path| tree.find(path));
     let ids = tops.flat_map(|top| tree.walk_from(top));
     let shown = |id| {
         let node = tree.content(id);
         let owner = node.ephemeral_owner.unwrap_or(0);
-        (
-            tree.path(id).to_string(),
-            (node.data.to_vec(), node.version.0, owner),
-        )
+        let path = tree.path(id).as_str().to_owned();
+        (path, (&node.data[..], node.version.0, owner))
     };
     ids.map(shown).collect()
 }

@@ -32,8 +32,9 @@ pub struct IndexedFile {
     bytes: usize,
     /// Bytes of the names of its top-level nodes, as they are written.
     name_bytes: usize,
-    /// The SHA-256 of what it says of each top-level znode.
-    tops: BTreeMap<Box<str>, [u8; 32]>,
+    /// The SHA-256 of what it says of each top-level znode. The only one of a file has none: it changes with the file, and
+    /// hashing can cost as much as evaluating.
+    tops: BTreeMap<Box<str>, Option<[u8; 32]>>,
     /// The files that its values name, each with the top-level znode of the value.
     values: Vec<(String, Box<str>)>,
 }
@@ -62,34 +63,41 @@ pub struct Revised {
 impl IndexedFile {
     /// Returns what is kept of a file; `None` if it isn't UTF-8.
     pub fn of(file: &SourceFile) -> Option<IndexedFile> {
-        let mut hashers: BTreeMap<&str, Sha256> = BTreeMap::new();
+        let mut texts: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         let (mut name_bytes, mut values) = (0, Vec::new());
         for section in sections(std::str::from_utf8(&file.bytes).ok()?) {
             let Some(top) = section.top() else { continue };
             name_bytes += section.name.map_or(0, str::len);
-            hashers.entry(top).or_default().update(section.text);
+            texts.entry(top).or_default().push(section.text);
             let named = named_in_text(&file.name, section.text).into_iter();
             values.extend(named.map(|path| (path.trim_start_matches("./").to_owned(), top.into())));
         }
-        let hashed = |(top, hasher): (&str, Sha256)| (top.into(), hasher.finalize().into());
+        let has_several = texts.len() > 1;
+        let hashed = |(top, texts): (&str, Vec<&str>)| (top.into(), has_several.then(|| hash(&texts)));
         Some(IndexedFile {
             bytes: file.bytes.len(),
             name_bytes,
-            tops: hashers.into_iter().map(hashed).collect(),
+            tops: texts.into_iter().map(hashed).collect(),
             values,
         })
     }
 
-    /// Returns the top-level znodes of which it says something that `other` doesn't.
+    /// Returns the top-level znodes of which it may say something that `other` doesn't.
     fn beyond<'a>(&'a self, other: Option<&'a IndexedFile>) -> impl Iterator<Item = Box<str>> + 'a {
+        let others = move |top: &str| *other?.tops.get(top)?;
         let tops = self.tops.iter();
-        tops.filter(move |(top, hash)| other.and_then(|other| other.tops.get(*top)) != Some(hash))
+        tops.filter(move |(top, hash)| hash.is_none() || **hash != others(top))
             .map(|(top, _)| top.clone())
     }
 
     fn writes_like(&self, other: &IndexedFile) -> bool {
         self.tops.keys().eq(other.tops.keys()) && self.values == other.values
     }
+}
+
+fn hash(texts: &[&str]) -> [u8; 32] {
+    let hasher = texts.iter().fold(Sha256::new(), Digest::chain_update);
+    hasher.finalize().into()
 }
 
 impl Writers {

@@ -155,6 +155,14 @@ fn only_the_sections_of_changed_znodes_are_evaluated() {
 }
 
 #[test]
+fn the_only_znode_of_a_file_changes_with_that_file_alone() {
+    let rules = Rules::default();
+    let known = Known::read(&files(&["/a\n  x = 1\n", "/b\n"]), &rules).unwrap();
+    let (_, text) = known.revise(&files(&["/a\n  x = 2\n", "/b\n"]), &rules).unwrap();
+    assert_eq!(text, "/a\n  x = 2\n");
+}
+
+#[test]
 fn a_file_cannot_pass_its_limit_of_steps_one_commit_at_a_time() {
     let rules = Rules::default();
     let (mut known, mut text) = (Known::read(&[], &rules).unwrap(), String::new());

@@ -14,7 +14,7 @@ use super::work::ended;
 use super::{Daemon, Notice};
 use crate::app::{Problem, status, sync};
 use crate::engine::Link;
-use crate::zk::{self, Session, Watching};
+use crate::zk::{self, Session, Watching, ZkError};
 
 /// Znodes of a drift that are published by name.
 const DRIFTED_MAX: usize = 1_000;
@@ -29,23 +29,19 @@ impl Daemon {
         link: &mut Link,
         cancel: &CancellationToken,
     ) -> Result<(Ending, Drift), Problem> {
-        let (cluster, _) = status::look(link.session(), self.syncer.policy.lock).await?;
-        let deployed = match Compared::of(&cluster) {
+        // Watches report everything, but this is also for what nobody has thought of.
+        link.rescan(self.settings.borrow().schedule.rescan.mul_f64(RESCAN_SHARE));
+        let deployed = match compared(link).await? {
             Ok(deployed) => deployed,
             Err(reason) => return Ok((Ending::Succeeded, self.found(Drift::Unknown(reason)).await)),
         };
-        // Watches report everything, but this is also for what nobody has thought of.
-        link.rescan(self.settings.borrow().schedule.rescan.mul_f64(RESCAN_SHARE));
         let receipt = self.measure(&deployed, None, link, cancel).await;
         let (mut ending, mut drift) = (ended(&receipt), status::measured(&receipt));
-        if drift.is_found() {
-            let (after, _) = status::look(link.session(), self.syncer.policy.lock).await?;
-            if Compared::of(&after).as_ref() != Ok(&deployed) {
-                // Somebody has deployed meanwhile: what was read is of two commits.
-                let now = self.now();
-                self.hear(Event::CompareBy(now));
-                return Ok((Ending::Succeeded, self.drift()));
-            }
+        if drift.is_found() && compared(link).await?.as_ref() != Ok(&deployed) {
+            // Somebody has deployed meanwhile: what was read is of two commits.
+            let now = self.now();
+            self.hear(Event::CompareBy(now));
+            return Ok((Ending::Succeeded, self.drift()));
         }
         if let Some(bounds) = healing.filter(|_| drift.is_found()) {
             drift = self.found(drift).await;
@@ -237,9 +233,20 @@ impl Daemon {
     }
 }
 
-/// Returns the deployed commit as the watch cache has it; whatever is wrong, the comparison that follows reports it.
+/// Returns the deployed commit as the watch cache has it, or why there is none to compare with.
+///
+/// A deployment writes the state before the tree, so it is reported here no later than any of its changes is read.
+async fn compared(link: &mut Link) -> Result<Result<Compared, NoDrift>, ZkError> {
+    let cluster = match link.read_cluster(Depth::Versions).await {
+        Err(ZkError::Denied { .. }) => zk::read_cluster(link.session(), Depth::Permitted).await?,
+        read => read?,
+    };
+    Ok(Compared::of(&cluster))
+}
+
+/// Returns that commit if there is one; whatever is wrong, the comparison that follows reports it.
 async fn remembered(link: &mut Link) -> Option<Compared> {
-    Compared::of(&link.read_cluster(Depth::Versions).await.ok()?).ok()
+    compared(link).await.ok()?.ok()
 }
 
 /// Returns the deepest znode that has all of these below it, or is the only one; `None` for the root.

@@ -4,7 +4,8 @@
 //! It is used only by the same release under the same rules, and only if its checksum holds; it may be deleted at any time.
 //! Trees with mounts are not kept: `git/kept_blobs.rs` is for those.
 //!
-//! The file is a line of JSON, the outline, the data of each node behind its length, and the SHA-256 of all that.
+//! The file is a line of JSON, the outline, the data of each node behind its length, and the XXH3-128 of all that:
+//! the checksum is against damage only, and without SHA instructions SHA-256 takes a second for a million znodes.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,11 +15,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use treekeeper_core::layer::{Index, IndexedFile, Rules};
 use treekeeper_core::model::{
     DesiredNode, DesiredTree, Revision, RootScope, SharedBytes, Tree, of_outline, to_outline,
 };
+use twox_hash::XxHash3_128;
 
 use super::commit_tree::{CommitTree, Listing, Reading};
 use super::outline_file::replace;
@@ -83,9 +84,9 @@ impl KeptTree {
             outline_bytes: outline.len(),
         };
         replace(&self.path, |file| {
-            let (mut out, mut hasher) = (BufWriter::with_capacity(1 << 20, file), Sha256::new());
+            let (mut out, mut hasher) = (BufWriter::with_capacity(1 << 20, file), XxHash3_128::new());
             let mut put = |bytes: &[u8]| {
-                hasher.update(bytes);
+                hasher.write(bytes);
                 out.write_all(bytes)
             };
             put((serde_json::to_string(&header)? + "\n").as_bytes())?;
@@ -94,7 +95,7 @@ impl KeptTree {
                 put(&(data.len() as u32).to_le_bytes())?;
                 put(data)?;
             }
-            out.write_all(&hasher.finalize())?;
+            out.write_all(&hasher.finish_128().to_le_bytes())?;
             out.flush()
         });
     }
@@ -147,8 +148,8 @@ impl KeptTree {
 /// Returns the tree in a file whose outline begins at `start`; `None` if the file is damaged.
 fn tree_of(file: &SharedBytes, start: usize, outline_bytes: usize) -> Option<Tree<DesiredNode>> {
     let (content, _) = file
-        .split_last_chunk::<32>()
-        .filter(|(content, hash)| Sha256::digest(content)[..] == hash[..])?;
+        .split_last_chunk()
+        .filter(|(content, checksum)| XxHash3_128::oneshot(content).to_le_bytes() == **checksum)?;
     let outline = content.get(start..)?.get(..outline_bytes)?;
     let mut at = start + outline_bytes;
     let nodes = iter::from_fn(|| {

@@ -63,7 +63,7 @@ pub fn gate() -> Vec<Options> {
     ]
 }
 
-/// Returns the long models: more runs and faults, minutes each.
+/// Returns the long models: more runs and faults, up to 2.6 million states each.
 pub fn long() -> Vec<Options> {
     let two_batches = |name, targets: &[Commit]| faulty(name, 2, 1, targets);
     let legacy = Some(2);

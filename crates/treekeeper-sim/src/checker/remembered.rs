@@ -21,18 +21,11 @@ impl Checker {
             let top = self.mirror.nodes.get_key_value(root);
             top.into_iter().chain(self.mirror.below(root))
         });
-        let (mut wrong, mut found) = (Vec::new(), 0);
-        for (path, node) in live {
-            let seen = seen.get(path);
-            found += usize::from(seen.is_some());
-            if seen != Some(&(&node.data[..], node.version, node.owner)) {
-                wrong.push(path);
-            }
-        }
-        if found < seen.len() {
-            wrong.extend(seen.keys().filter(|path| !self.mirror.nodes.contains_key(*path)));
-        }
-        let wrong = wrong.into_iter().find(|path| !since.contains(*path));
+        let differing = live
+            .filter(|(path, node)| seen.get(*path) != Some(&(&node.data[..], node.version, node.owner)))
+            .map(|(path, _)| path);
+        let absent = seen.keys().filter(|path| !self.mirror.nodes.contains_key(*path));
+        let wrong = differing.chain(absent).find(|path| !since.contains(*path));
         if let Some(path) = wrong {
             let what = format!("operation {} remembers {path} as it is not", operation.0);
             self.blame("remembered", what);

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use treekeeper_core::code::Code;
+use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Failure;
 
 use super::problem::{Kind, Problem};
@@ -84,8 +85,10 @@ impl Remote {
     ///
     /// # Errors
     /// A refusal; no answer, after which it is unknown whether it was carried out.
-    pub async fn order(&self, name: &str, body: &Value) -> Result<Value, Problem> {
-        self.send(Method::POST, name, Bytes::from(body.to_string())).await
+    pub async fn order(&self, what: &What, reason: Option<&str>) -> Result<Value, Problem> {
+        let (route, body) = posted(what, reason);
+        self.send(Method::POST, &route, Bytes::from(body.to_string()))
+            .await
     }
 
     async fn send(&self, method: Method, name: &str, body: Bytes) -> Result<Value, Problem> {
@@ -160,4 +163,14 @@ fn unanswered(error: HttpError, is_order: bool) -> Problem {
         false => Problem::error(message),
     };
     problem.with_cause(error)
+}
+
+/// Returns the route of an order, which is its name, and its body.
+fn posted(what: &What, reason: Option<&str>) -> (String, Value) {
+    // An order is an object of texts and flags, which always serializes.
+    let mut body = serde_json::to_value(what).unwrap_or_default();
+    let name = body.as_object_mut().and_then(|fields| fields.remove("order"));
+    body["reason"] = reason.into();
+    let route = name.as_ref().and_then(Value::as_str).unwrap_or_default();
+    (route.to_owned(), body)
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::Value;
 use treekeeper_core::code::Code;
+use treekeeper_core::model::order::What;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::published::{Published, PublishedPlan};
@@ -153,9 +154,9 @@ impl Daemon {
     ///
     /// # Errors
     /// See [`Daemon::print_status`].
-    pub fn order(&self, name: &str, body: &Value) -> Result<Exit, Problem> {
+    pub fn order(&self, what: &What, reason: Option<&str>) -> Result<Exit, Problem> {
         let taken = block_on(async |cancel| {
-            let taken = cancel.run_until_cancelled(self.remote.order(name, body)).await;
+            let taken = cancel.run_until_cancelled(self.remote.order(what, reason)).await;
             taken.unwrap_or_else(|| Err(interrupted()))
         })?;
         if self.is_json {

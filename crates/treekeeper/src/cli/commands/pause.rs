@@ -1,9 +1,8 @@
 //! `pause`: holds the hosts until the next sync, or what daemons do by themselves until a time.
 
 use clap::Args;
-use serde_json::json;
 use treekeeper_core::intervention::Command;
-use treekeeper_core::model::order::Hold;
+use treekeeper_core::model::order::{Hold, What};
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::interventions;
@@ -77,9 +76,7 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         }
     };
     if let Some(daemon) = daemon {
-        let mut body = json!(hold);
-        body["reason"] = json!(options.reason);
-        return daemon.order("pause", &body);
+        return daemon.order(&What::Pause(hold), options.reason.as_deref());
     }
     let added = Pause {
         hold,

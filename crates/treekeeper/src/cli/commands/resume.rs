@@ -1,8 +1,8 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use serde_json::json;
 use treekeeper_core::intervention::Command;
+use treekeeper_core::model::order::What;
 
 use crate::app::Problem;
 use crate::cli::exit::Exit;
@@ -26,7 +26,13 @@ pub struct ResumeArgs {
 pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
     let version = options.version.clone();
     if let Some(daemon) = options.server.daemon(global)? {
-        return daemon.order("resume", &json!({ "version": version, "force": options.force }));
+        return daemon.order(
+            &What::Resume {
+                version,
+                force: options.force,
+            },
+            None,
+        );
     }
     intervene(
         global,

@@ -1,8 +1,8 @@
 //! `stop`: raises ALL STOP.
 
 use clap::Args;
-use serde_json::json;
 use treekeeper_core::intervention::Command;
+use treekeeper_core::model::order::What;
 
 use crate::app::Problem;
 use crate::cli::exit::Exit;
@@ -24,7 +24,7 @@ pub struct StopArgs {
 pub fn run(global: &Global, options: &StopArgs) -> Result<Exit, Problem> {
     let reason = options.reason.clone();
     if let Some(daemon) = options.server.daemon(global)? {
-        return daemon.order("stop", &json!({ "reason": reason }));
+        return daemon.order(&What::Stop, reason.as_deref());
     }
     intervene(global, Command::Stop { reason })
 }

@@ -1,7 +1,7 @@
 //! `sync`: makes the live tree match the newest commit.
 
 use clap::Args;
-use serde_json::json;
+use treekeeper_core::model::order::What;
 use treekeeper_core::model::{Grants, Intent};
 use treekeeper_core::operation::{Mode, Outcome};
 use treekeeper_core::report::{Command, summary};
@@ -70,7 +70,7 @@ pub struct SyncArgs {
 /// Runs a sync and returns its exit code.
 pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     if let Some(daemon) = options.server.daemon(global)? {
-        return daemon.order("sync", &json!({ "force": options.force }));
+        return daemon.order(&What::Sync { force: options.force }, None);
     }
     let settings = global.settings()?;
     let connection = SessionOptions {

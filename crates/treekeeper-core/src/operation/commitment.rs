@@ -71,26 +71,6 @@ impl Commitment {
         Commitment::unfenced(Arc::clone(plan), transactions, in_flight_max)
     }
 
-    /// Returns a plan in `batches`, behind the fence of one candidate and chained by the versions of `state`.
-    ///
-    /// Only for benchmarks, which measure how fast an adapter sends them: what decides whether a plan may be applied is
-    /// `Operation`, and every other commitment comes from there.
-    pub fn for_benchmarks(
-        candidate: ZnodePath,
-        state: &ZnodePath,
-        plan: &Arc<Plan>,
-        batches: &[Range<usize>],
-        in_flight_max: usize,
-    ) -> Commitment {
-        let transaction = |(changes, version): (&Range<usize>, i32)| Transaction {
-            head: vec![Op::Set(state.clone(), b"{}".to_vec(), DataVersion(version))],
-            changes: changes.clone(),
-            tail: Vec::new(),
-        };
-        let transactions = batches.iter().zip(0..).map(transaction).collect();
-        Commitment::fenced(&[candidate], plan, transactions, in_flight_max)
-    }
-
     /// Returns transactions that are never applied, only shown to the server.
     pub(crate) fn unfenced(
         plan: Arc<Plan>,

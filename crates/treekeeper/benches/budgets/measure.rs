@@ -93,6 +93,8 @@ pub struct Report(Vec<Row>);
 impl Report {
     /// Adds a line whose `ratio` is checked against the budget.
     pub fn add(&mut self, work: &str, ours: String, baseline: String, ratio: f64, budget: Budget) {
+        // The table comes at the end, up to an hour later.
+        eprintln!("  {work}: {ours}; {baseline}; {ratio:.2} ({budget})");
         self.0.push(Row {
             work: work.to_owned(),
             ours,

@@ -8,10 +8,8 @@ use std::process::Command;
 use tokio_util::sync::CancellationToken;
 use treekeeper::engine::{self, Access, Job, RepositorySource, updates};
 use treekeeper::git::{GitError, GitOptions, Mirror, ReadLimits};
-use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::operation::{Context, Operation, Outcome, SyncOptions};
-use treekeeper_core::plan::{BatchLimits, DeleteBudget};
+use treekeeper_core::operation::{Operation, Outcome, SyncOptions};
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::repository::Repository;
@@ -19,7 +17,7 @@ use treekeeper_testkit::wire::{MULTI, PING};
 
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::process::{self, Whose};
-use crate::server::{Reader, runtime, session_options};
+use crate::server::{Reader, context, runtime, session_options};
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Treekeeper;
 use crate::tree_text::tree_text;
@@ -365,7 +363,7 @@ fn ask(url: &str, mirror: &str, work: impl FnOnce(&mut Mirror) -> Result<(), Git
 fn nothing_processor_ms(url: &str, mirror: &str, connect: &str) -> f64 {
     let before = process::processor_seconds(Whose::Ours);
     for _ in 0..PROCESSOR_RUNS {
-        let operation = Operation::sync(SyncOptions::default(), context());
+        let operation = Operation::sync(SyncOptions::default(), context(0));
         let source = RepositorySource::new(git_options(url, mirror), None, ReadLimits::default());
         let job = Job {
             operation,
@@ -381,17 +379,4 @@ fn nothing_processor_ms(url: &str, mirror: &str, connect: &str) -> f64 {
         );
     }
     (process::processor_seconds(Whose::Ours) - before) * 1e3 / PROCESSOR_RUNS as f64
-}
-
-fn context() -> Context {
-    Context {
-        sync_id: "0".repeat(32),
-        actor: "bench".to_owned(),
-        lock_wait: std::time::Duration::ZERO,
-        delete_budget: DeleteBudget::default(),
-        batch_limits: BatchLimits::default(),
-        protect: Vec::new(),
-        secrets: Vec::new(),
-        hosts: HostRules::default(),
-    }
 }

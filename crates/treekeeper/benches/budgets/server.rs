@@ -2,14 +2,20 @@
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Instant;
 
 use memkeeper::database::{Reads, Request, SetData};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
-use treekeeper::zk::{self, ReadMethod, Session, SessionOptions};
-use treekeeper_core::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
-use treekeeper_core::operation::{CommitAnswer, Commitment, Depth, Scope};
-use treekeeper_core::plan::{self, BatchLimits, Change, DiffOptions, Plan, Wire};
+use treekeeper::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
+use treekeeper_core::gate::HostRules;
+use treekeeper_core::model::cluster::LockStyle;
+use treekeeper_core::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_core::operation::{
+    Answer, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Request as Step, Scope,
+    SyncOptions, Timestamp,
+};
+use treekeeper_core::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, Wire};
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use crate::Options;
@@ -46,6 +52,26 @@ pub fn session_options(connect: &str) -> SessionOptions {
     }
 }
 
+/// Returns the limits of a sync below a chroot of this many bytes.
+pub fn context(chroot_bytes: usize) -> Context {
+    Context {
+        sync_id: "0".repeat(32),
+        actor: "bench".to_owned(),
+        lock_wait: std::time::Duration::ZERO,
+        delete_budget: DeleteBudget::default(),
+        batch_limits: BatchLimits {
+            wire: Wire {
+                chroot_bytes,
+                ..Wire::default()
+            },
+            ..BatchLimits::default()
+        },
+        protect: Vec::new(),
+        secrets: Vec::new(),
+        hosts: HostRules::default(),
+    }
+}
+
 /// Measures creating the complete tree in fenced and chained transactions.
 pub fn apply(
     options: &Options,
@@ -58,12 +84,11 @@ pub fn apply(
     let plan = Arc::new(plan::diff(desired, &empty, &DiffOptions::default()));
     let (mut ours, mut baseline) = (Vec::new(), Vec::new());
     for _ in 0..options.runs {
-        let connect = prepared_chroot(zookeeper);
-        let batches = batches(&plan, &connect);
-        ours.push(apply_ours(&connect, &plan, &batches));
+        let connect = zookeeper.chroot();
+        ours.push(runtime().block_on(apply_ours(&connect, desired)));
         empty_again(&connect, &plan);
         let connect = prepared_chroot(zookeeper);
-        baseline.push(apply_raw(&connect, &plan, &batches));
+        baseline.push(apply_raw(&connect, &plan, &batches(&plan, &connect)));
         empty_again(&connect, &plan);
     }
     let (ours, baseline) = (Samples::new(ours), Samples::new(baseline));
@@ -88,38 +113,65 @@ fn prepared_chroot(zookeeper: &ZooKeeper) -> String {
 }
 
 fn batches(plan: &Plan, connect: &str) -> Vec<std::ops::Range<usize>> {
-    let chroot_bytes = split(connect).1.len();
     let limits = BatchLimits {
         fence_bytes: 256,
         fence_operations: 2,
-        wire: Wire {
-            chroot_bytes,
-            ..Wire::default()
-        },
-        ..BatchLimits::default()
+        ..context(split(connect).1.len()).batch_limits
     };
     let batches = plan::batches(plan, &limits).expect("no node is too large");
     batches.into_iter().map(|batch| batch.range).collect()
 }
 
-fn apply_ours(connect: &str, plan: &Arc<Plan>, batches: &[std::ops::Range<usize>]) -> f64 {
-    let path = |text| ZnodePath::parse(text).expect("a path");
-    let commitment = Arc::new(Commitment::for_benchmarks(
-        path(LOCK),
-        &path(STATE),
-        plan,
-        batches,
-        WRITES_IN_FLIGHT,
-    ));
-    let runtime = runtime();
-    let session = runtime
-        .block_on(Session::open(&session_options(connect)))
-        .expect("a session");
-    let (seconds, (answer, _)) =
-        timed(|| runtime.block_on(zk::commit(&session, &commitment, &CancellationToken::new())));
+/// Returns the seconds of sending the transactions of a first sync, and nothing else of it.
+async fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
+    let session = Session::open(&session_options(connect)).await.expect("a session");
+    let commitment = first_commitment(&session, desired).await;
+    let begin = Instant::now();
+    let (answer, _) = zk::commit(&session, &commitment, &CancellationToken::new()).await;
+    let seconds = begin.elapsed().as_secs_f64();
     assert!(matches!(answer, CommitAnswer::Applied { .. }), "{answer:?}");
-    runtime.block_on(session.close());
+    session.close().await;
     seconds
+}
+
+/// Runs a sync of an empty cluster, without git, until it holds the lock and wants to write.
+async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commitment> {
+    let mut operation = Operation::sync(SyncOptions::default(), context(session.chroot().len()));
+    let commit = Revision::parse(&"1".repeat(40)).expect("an id");
+    let mut answer = Answer::Done;
+    loop {
+        answer = match operation.next(answer, Timestamp::now()) {
+            Step::ReadCluster(depth) => Answer::Cluster(zk::read_cluster(session, depth).await.unwrap()),
+            Step::Fetch { .. } => Answer::Fetched {
+                revision: commit.clone(),
+                repository: commit.clone(),
+            },
+            Step::ReadFiles { .. } => Answer::Desired {
+                names: ["tree.zk".to_owned()].into(),
+                desired: Box::new(desired.clone()),
+                protect: Vec::new(),
+                unread: Vec::new(),
+            },
+            Step::Prepare { hosts, state } => {
+                zk::prepare(session, hosts.as_ref(), state.as_deref())
+                    .await
+                    .unwrap();
+                Answer::Done
+            }
+            Step::AcquireLock(wait) => {
+                let mut lock = HeldLock::default();
+                zk::acquire(session, LockStyle::default(), "{}", wait, &mut lock)
+                    .await
+                    .unwrap();
+                let HeldLock { candidates, since_ms } = lock;
+                Answer::Lock(LockAnswer::Held { candidates, since_ms })
+            }
+            Step::Observe(_) => Answer::Observed(Box::new(Tree::new(LiveNode::unread()))),
+            Step::CheckAccess(_) => Answer::Denied(Vec::new()),
+            Step::Commit(commitment) => return commitment,
+            other => panic!("a first sync does not {}", other.name()),
+        };
+    }
 }
 
 fn apply_raw(connect: &str, plan: &Plan, batches: &[std::ops::Range<usize>]) -> f64 {

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::model::cluster::ClusterReading;
 use crate::model::{Intent, Layers};
-use crate::plan::Memory;
+use crate::plan::{Memory, TreeDigest};
 
 impl Operation {
     /// Returns a sync (or plan) that has not begun.
@@ -64,6 +64,11 @@ impl Operation {
     /// Returns whether it takes the lock unless it ends before.
     pub fn takes_lock(&self) -> bool {
         self.options.mode == Mode::Apply
+    }
+
+    /// Returns the digest that its transaction will hold, once the files are read: forcing it early saves that time later.
+    pub fn tree_digest(&self) -> Option<TreeDigest> {
+        self.files.digest.clone()
     }
 
     /// Returns what the next operation may know, if this one was given a memory.

@@ -45,7 +45,7 @@ use crate::layer::{Graft, Rules};
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::protect::Glob;
 use crate::model::{Bump, DataVersion, DesiredTree, Grants, Redaction, Revision, SharedBytes, ZnodePath};
-use crate::plan::{BatchLimits, Counts, DeleteBudget, Mark, Memory, Plan, Trim};
+use crate::plan::{BatchLimits, Counts, DeleteBudget, Mark, Memory, Plan, TreeDigest, Trim};
 
 pub use answer::{Answer, CommitAnswer, LockAnswer, OpFault, Verdict};
 pub use commitment::{Commitment, Op, Transaction};
@@ -319,8 +319,8 @@ struct Resolved {
 struct Files {
     names: Arc<[String]>,
     desired: Option<Arc<DesiredTree>>,
-    /// The digest of the desired tree.
-    tree_sha256: Option<String>,
+    /// Of the desired tree, where it is stored or compared.
+    digest: Option<TreeDigest>,
     /// What the repository protects from deletion.
     protect: Vec<Glob>,
     /// Files that are named almost as tree files are.

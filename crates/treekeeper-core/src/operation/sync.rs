@@ -18,7 +18,7 @@ use crate::model::remedy::Look;
 use crate::model::{
     ClusterVersion, DesiredTree, Grants, Intent, Properties, Revision, Text, Value, encode, utc,
 };
-use crate::plan::{Plan, tree_digest};
+use crate::plan::{Plan, TreeDigest};
 use crate::treefile::SourceFile;
 
 impl Operation {
@@ -69,7 +69,7 @@ impl Operation {
     pub(super) fn fetched(&mut self, revision: Revision, repository: Revision) -> Request {
         self.receipt.revision = Some(revision.clone());
         // What was read before belongs to a commit that may be another one.
-        self.files.tree_sha256 = None;
+        self.files.digest = None;
         self.commit.target = Some(Target {
             revision: revision.clone(),
             repository,
@@ -220,9 +220,9 @@ impl Operation {
         if self.options.mode == Mode::Apply || self.options.bump == Bump::Tree {
             let digest = match &mut self.memory {
                 Some(memory) => memory.tree_digest(&desired),
-                None => tree_digest(&desired),
+                None => TreeDigest::of(&desired),
             };
-            self.files.tree_sha256 = Some(digest);
+            self.files.digest = Some(digest);
         }
         self.files.desired = Some(Arc::new(desired));
         if let Some(failure) = self

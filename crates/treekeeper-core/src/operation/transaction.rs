@@ -218,7 +218,7 @@ impl Operation {
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
         state.protected = self.protected_from_now_on();
-        state.tree_sha256 = self.files.tree_sha256.clone();
+        state.tree_sha256 = self.files.digest.as_ref().map(|digest| digest.force().to_owned());
         state.see(&self.target().revision);
         self.pin(&mut state, now);
         self.sign(&mut state, now);

@@ -28,8 +28,8 @@ impl Operation {
         let state = self.cluster.state.state()?;
         let deployed = state.commit.clone()?;
         // The files may not have been read yet; what was seen once need not be looked at again.
-        let is_same_tree = match &self.files.tree_sha256 {
-            Some(digest) => state.tree_sha256.as_ref() == Some(digest),
+        let is_same_tree = || match &self.files.digest {
+            Some(digest) => state.tree_sha256.as_deref() == Some(digest.force()),
             None => state.has_seen(target),
         };
         // A version that another client has set is not left there, nor set back.
@@ -41,7 +41,7 @@ impl Operation {
         // What a rollback that was cut off leads to is named, whatever its tree is: the cluster is pinned at it.
         let goes_back = self.options.policy.intent == Intent::Rollback || is_pinned_at(state, target);
         let is_unchanged = self.options.bump == Bump::Tree && !goes_back && *target != deployed;
-        (is_unchanged && is_same_tree && is_there).then_some(deployed)
+        (is_unchanged && is_there && is_same_tree()).then_some(deployed)
     }
 
     /// Returns the commit that `/hosts` names when the sync is done.

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use super::json::{string, text, write_value};
 use super::{Change, Plan, Secrets};
 use crate::model::secret::MASK;
-use crate::model::{DesiredNode, DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
+use crate::model::{LiveTree, ZnodePath, decode};
 
 /// Returns the digest of a plan, in hexadecimal digits.
 pub fn digest(plan: &Plan, secrets: Secrets<'_>) -> String {
@@ -35,76 +35,6 @@ pub fn inverse_digest(plan: &Plan, live: &LiveTree, secrets: Secrets<'_>) -> Str
         }
     });
     hashed(lines, secrets)
-}
-
-/// Returns the digest of everything a commit says about the tree: every node with its data, and what may be
-/// trimmed.
-pub fn tree_digest(desired: &DesiredTree) -> String {
-    let tree = &desired.tree;
-    let tops = tree.children(tree.root());
-    of_tree(desired, tops.map(|top| tree_hash(tree, top)))
-}
-
-/// The SHA-256 of a top-level node and everything below it.
-pub(super) type TreeHash = [u8; 32];
-
-/// Returns the digest of a tree, given the hash of each top-level node: most are the same in the next commit.
-pub(super) fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> String {
-    let mut parts = Parts::default();
-    for (root, scope) in &*desired.roots {
-        parts.add(root.as_bytes());
-        parts.add(match scope {
-            RootScope::Trim => b"trim",
-            RootScope::Keep => b"keep",
-            RootScope::Add => b"adds",
-        });
-    }
-    for mounted in &desired.mounted {
-        parts.add(mounted.at.as_str().as_bytes());
-        parts.add(if mounted.trims { b"trimmed mount" } else { b"mount" });
-    }
-    hashes.for_each(|hash| parts.add(&hash));
-    hexadecimal(&parts.finish())
-}
-
-/// Returns the hash of the nodes from `top` on, with their places.
-pub(super) fn tree_hash(tree: &Tree<DesiredNode>, top: NodeId) -> TreeHash {
-    let mut parts = Parts::default();
-    let mut stack = vec![(top, 0_u32)];
-    while let Some((id, depth)) = stack.pop() {
-        parts.add(&depth.to_be_bytes());
-        parts.add(tree.name(id).as_bytes());
-        parts.add(&tree.content(id).data);
-        stack.extend(tree.children(id).rev().map(|child| (child, depth + 1)));
-    }
-    parts.finish()
-}
-
-/// Bytes that are hashed at once: a call for each small part costs more than its hashing.
-const WAITING_BYTES_MAX: usize = 4_096;
-
-#[derive(Default)]
-struct Parts {
-    hasher: Sha256,
-    waiting: Vec<u8>,
-}
-
-impl Parts {
-    #[inline]
-    fn add(&mut self, bytes: &[u8]) {
-        // The length prefix keeps adjacent parts from being confused.
-        self.waiting
-            .extend_from_slice(&(bytes.len() as u64).to_be_bytes());
-        self.waiting.extend_from_slice(bytes);
-        if self.waiting.len() >= WAITING_BYTES_MAX {
-            self.hasher.update(&self.waiting);
-            self.waiting.clear();
-        }
-    }
-
-    fn finish(self) -> TreeHash {
-        self.hasher.chain_update(self.waiting).finalize().into()
-    }
 }
 
 /// The action, the path, and the data that it leaves.
@@ -161,10 +91,8 @@ pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
-    use crate::model::{DataVersion, DesiredNode, LiveNode, Tree, Zxid};
+    use crate::model::{DataVersion, LiveNode, Tree, Zxid};
 
     fn path(text: &str) -> ZnodePath {
         ZnodePath::parse(text).unwrap()
@@ -235,38 +163,6 @@ mod tests {
         let lines = "{\"action\":\"delete\",\"path\":\"/a\"}\n\
                      {\"action\":\"create\",\"path\":\"/b\",\"properties\":{\"n\":[1,null],\"password\":\"\\u2022\\u2022\\u2022\"}}\n";
         assert_eq!(digest(&plan, NONE), hexadecimal(&Sha256::digest(lines)));
-    }
-
-    #[test]
-    fn the_digest_of_a_tree_knows_names_data_places_and_scopes() {
-        let tree = |scope, nodes: &[(&str, &str)]| {
-            let node = |data: &str| DesiredNode {
-                data: data.as_bytes().into(),
-            };
-            let mut tree = Tree::new(node(""));
-            for (at, data) in nodes {
-                let at = path(at);
-                let parent = tree.find(&at.parent().unwrap()).unwrap();
-                tree.add(parent, at.name(), node(data));
-            }
-            let roots = Arc::new([("a".into(), scope)].into());
-            tree_digest(&DesiredTree {
-                tree,
-                roots,
-                mounted: Vec::new(),
-            })
-        };
-        let all = [
-            tree(RootScope::Trim, &[("/a", "x"), ("/a/b", ""), ("/a/c", "")]),
-            tree(RootScope::Keep, &[("/a", "x"), ("/a/b", ""), ("/a/c", "")]),
-            tree(RootScope::Trim, &[("/a", "x"), ("/a/b", ""), ("/a/b/c", "")]),
-            tree(RootScope::Trim, &[("/a", "xb"), ("/a/b", ""), ("/a/c", "")]),
-            tree(RootScope::Trim, &[("/a", "x"), ("/a/bc", "")]),
-        ];
-        let different: std::collections::BTreeSet<_> = all.iter().collect();
-        assert_eq!(different.len(), all.len());
-        let other_order = tree(RootScope::Trim, &[("/a", "x"), ("/a/c", ""), ("/a/b", "")]);
-        assert_eq!(other_order, all[0]);
     }
 
     #[test]

@@ -2,16 +2,15 @@
 //!
 //! It can't be out of date: it is known of trees as they were, and a tree that is changed is another one.
 
-use super::Spared;
-use super::digest::{TreeHash, of_tree, tree_hash};
 use super::reach::Reach;
-use crate::model::{DesiredNode, DesiredTree, LiveTree, Tree};
+use super::{Spared, TreeDigest};
+use crate::model::{DesiredTree, LiveTree};
 
 /// What is known of the trees that were compared last, and of the desired one that was hashed last.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     pub(super) compared: Option<Compared>,
-    hashed: Option<Hashed>,
+    hashed: Option<TreeDigest>,
 }
 
 /// Two trees, and what their comparison has shown.
@@ -35,13 +34,6 @@ pub(super) struct Equal {
     pub spared: Vec<Spared>,
 }
 
-#[derive(Clone, Debug)]
-struct Hashed {
-    tree: Tree<DesiredNode>,
-    /// Of each top-level node, in their order.
-    hashes: Vec<TreeHash>,
-}
-
 impl Memory {
     /// Returns how many subtrees are known to need no change.
     pub fn equal(&self) -> usize {
@@ -54,23 +46,19 @@ impl Memory {
         self.compared = None;
     }
 
-    /// Returns the digest of a tree, as [`super::tree_digest`] does, and hashes only what it has not seen.
-    pub fn tree_digest(&mut self, desired: &DesiredTree) -> String {
-        let tree = &desired.tree;
-        let before = self.hashed.take();
-        let places = match &before {
-            Some(before) => tree.places_in(&before.tree),
-            None => vec![None; tree.children(tree.root()).len()],
+    /// Returns the digest of the desired tree that was compared last, unless that of any tree was asked for before: once it
+    /// is forced, the next commit's costs only what has changed.
+    pub fn first_digest(&mut self) -> Option<TreeDigest> {
+        let compared = self.compared.as_ref().filter(|_| self.hashed.is_none())?;
+        Some(self.hashed.insert(TreeDigest::of(&compared.desired)).clone())
+    }
+
+    /// Returns the digest of a tree, for which only what was not seen before is hashed.
+    pub fn tree_digest(&mut self, desired: &DesiredTree) -> TreeDigest {
+        let digest = match &self.hashed {
+            Some(before) => before.followed_by(desired),
+            None => TreeDigest::of(desired),
         };
-        let known = |place: Option<usize>| Some(before.as_ref()?.hashes[place?]);
-        let tops = tree.children(tree.root()).zip(places);
-        let hashes = tops.map(|(top, place)| known(place).unwrap_or_else(|| tree_hash(tree, top)));
-        let hashes: Vec<TreeHash> = hashes.collect();
-        let digest = of_tree(desired, hashes.iter().copied());
-        self.hashed = Some(Hashed {
-            tree: tree.clone(),
-            hashes,
-        });
-        digest
+        self.hashed.insert(digest).clone()
     }
 }

@@ -27,6 +27,7 @@ mod spared;
 mod spelling;
 #[cfg(test)]
 mod tests;
+mod tree_digest;
 mod unnamed;
 
 pub use added::added;
@@ -34,7 +35,7 @@ pub use batch::{Batch, BatchLimits, TooLarge, Wire, batches, independent};
 pub use between::between;
 pub use budget::{DeleteBudget, Loss, Lost, OverBudget, ROOT_LOSSES_FREE};
 pub use diff::{DiffOptions, Ownership, Trim, diff, diff_again};
-pub use digest::{digest, inverse_digest, tree_digest};
+pub use digest::{digest, inverse_digest};
 pub use display::{DisplayOptions, Style};
 pub use last_write::{LastWrite, last_writes};
 pub use leave::Mark;
@@ -45,6 +46,7 @@ pub use property::{PropertyChange, PropertyChanges, property_changes};
 pub use protect::{Protected, protected};
 pub use secrets::Secrets;
 pub use spared::spared_texts;
+pub use tree_digest::TreeDigest;
 pub use unnamed::Unnamed;
 
 use crate::model::{DataVersion, SharedBytes, ZnodePath, Zxid};

@@ -36,6 +36,7 @@ impl Daemon {
             Err(reason) => return Ok((Ending::Succeeded, self.found(Drift::Unknown(reason)).await)),
         };
         let receipt = self.measure(&deployed, None, link, cancel).await;
+        link.hash_ahead();
         let (mut ending, mut drift) = (ended(&receipt), status::measured(&receipt));
         if drift.is_found() && compared(link).await?.as_ref() != Ok(&deployed) {
             // Somebody has deployed meanwhile: what was read is of two commits.

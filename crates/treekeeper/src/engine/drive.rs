@@ -20,6 +20,7 @@ use treekeeper_core::report::steps;
 
 use super::git_thread::GitThread;
 use super::job::no_repository;
+use super::link::force_aside;
 use super::live::Live;
 use super::look_around::{dropped, look_around, note_missed};
 use super::outline_file::OutlineFile;
@@ -65,6 +66,10 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
             Request::Done(receipt) => break *receipt,
             request => {
                 holds_trees |= matches!(request, Request::ReadFiles { .. } | Request::Observe(_));
+                if let (Request::AcquireLock(_), Some(digest)) = (&request, operation.tree_digest()) {
+                    // From here on the operation mostly waits for the servers.
+                    force_aside(digest);
+                }
                 tracing::debug!("{}", steps::step(&request));
                 driver.perform_or_cancel(request).await
             }

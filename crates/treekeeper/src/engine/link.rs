@@ -5,7 +5,7 @@ use std::time::Duration;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
 use treekeeper_core::operation::{Depth, Scope};
-use treekeeper_core::plan::Memory;
+use treekeeper_core::plan::{Memory, TreeDigest};
 
 use super::live::{CacheClient, CacheRequest, Live};
 use crate::zk::{self, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, ZkError};
@@ -81,6 +81,13 @@ impl Link {
                 // It would keep the old tree in memory beside the new one.
                 self.plans.iter_mut().for_each(Memory::forget_live);
             }
+        }
+    }
+
+    /// Hashes the tree that was compared last on another thread, so that the first sync of a session is as fast as the others.
+    pub fn hash_ahead(&mut self) {
+        if let Some(digest) = self.plans.as_mut().and_then(Memory::first_digest) {
+            force_aside(digest);
         }
     }
 
@@ -166,4 +173,11 @@ impl Link {
     pub async fn close(self) {
         self.session.close().await;
     }
+}
+
+/// Computes a digest on another thread; whoever needs it earlier waits for it.
+pub(super) fn force_aside(digest: TreeDigest) {
+    tokio::task::spawn_blocking(move || {
+        digest.force();
+    });
 }

@@ -149,7 +149,7 @@ pub struct ClusterState {
     /// complete sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protected: Vec<String>,
-    /// The digest of the tree of `commit` (`plan::tree_digest`).
+    /// The digest of the tree of `commit` (`plan::TreeDigest`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tree_sha256: Option<String>,
     /// The newest commit that a sync has seen to have this very tree: `commit` itself, or a later one.

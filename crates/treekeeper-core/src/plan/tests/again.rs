@@ -165,7 +165,9 @@ proptest! {
             prop_assert_eq!(&again, &plan);
             let budget = DeleteBudget { znodes_max: 1, percent_max: 10 };
             prop_assert_eq!(again.over_budget(&budget, None), plan.over_budget(&budget, None));
-            prop_assert_eq!(memory.tree_digest(&desired), tree_digest(&desired));
+            memory.first_digest();
+            let (again, anew) = (memory.tree_digest(&desired), TreeDigest::of(&desired));
+            prop_assert_eq!(again.force(), anew.force());
         }
     }
 }

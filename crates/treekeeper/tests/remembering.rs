@@ -17,6 +17,7 @@ use treekeeper::app::syncer::Syncer;
 use treekeeper::engine::{CacheClient, Job, Link, drive, updates};
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::Plan;
+use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::random::Random;
 use zookeeper_client::{Acl, Acls, AuthId, CreateMode, Permission};
 
@@ -170,6 +171,37 @@ fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
+}
+
+#[test]
+fn thousands_of_roots_share_a_watch_that_reports_only_them() {
+    const ADD_WATCH: i32 = 106;
+    let mut daemon = Daemon::new();
+    let text: String = (0..2_500).map(|root| format!("/r{root}\n")).collect();
+    daemon.scene.deploy(&text);
+    let proxy = Proxy::start(&daemon.scene.connect);
+    let mut access = daemon.syncer.access();
+    access.session.connect = proxy.connect(&daemon.scene.connect);
+    daemon.link = wait(Link::open(access)).unwrap().remembering();
+    daemon.check("at first");
+    assert_eq!(proxy.frames(ADD_WATCH), 3, "`/`, the hosts and our own");
+    let session = &daemon.scene.session;
+    session.set("/r7", b"{\"by\":\"hand\"}");
+    session.create("/r8/extra", b"");
+    session.delete("/r9");
+    let own = daemon.scene.stat("/r8/extra").mzxid;
+    session.create("/foreign", b"");
+    daemon.check("after edits");
+    assert_eq!(
+        daemon.link.zxid().map(|zxid| zxid.0),
+        Some(own),
+        "/foreign is not read"
+    );
+    daemon.scene.commit(&(text + "/foreign\n"));
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    daemon.check("with a new root");
+    daemon.scene.session.set("/foreign", b"{\"by\":\"hand\"}");
+    daemon.check("after an edit of the new root");
 }
 
 #[test]

@@ -20,6 +20,9 @@ use super::{Session, ZkError};
 
 /// Requests for watches in flight.
 const WATCHING_AT_ONCE: usize = 64;
+/// With more subtrees `/` is watched instead, and what is reported beside them is dropped: a watch is a request of its own,
+/// and 30,000 of them take a third of the time that reading a million znodes takes.
+const WATCHES_MAX: usize = 2_000;
 /// Paths that are kept until somebody asks; with more, everything may have been written.
 const REPORTS_MAX: usize = 50_000;
 
@@ -41,7 +44,8 @@ impl Reports {
 /// Watches that end with it.
 #[derive(Default)]
 pub struct TreeWatch {
-    roots: Subtrees,
+    /// What the servers report.
+    watched: Subtrees,
     shared: Arc<Shared>,
     /// Takes reports while nobody asks, so that they don't pile up in the client.
     collecting: JoinSet<()>,
@@ -59,6 +63,8 @@ struct Shared {
 struct Watches {
     /// Each with what it wakes; `None` once its session has ended.
     watchers: Vec<Option<(PersistentWatcher, Waker)>>,
+    /// What was asked for.
+    roots: Subtrees,
     reports: Reports,
 }
 
@@ -93,19 +99,25 @@ impl TreeWatch {
     /// # Errors
     /// A server that has no such watches, a lost session.
     pub async fn add(&mut self, session: &Session, roots: &[ZnodePath]) -> Result<(), ZkError> {
-        let new = self.roots.lacking(roots);
+        let new = locked(&self.shared.watches).roots.lacking(roots);
         if new.is_empty() {
             return Ok(());
         }
+        let unwatched = match new.len() > WATCHES_MAX {
+            true => self.watched.lacking(&[ZnodePath::root()]),
+            false => self.watched.lacking(&new),
+        };
         let (client, mode) = (&session.client, AddWatchMode::PersistentRecursive);
-        let watching = new.iter().map(|path| {
+        let watching = unwatched.iter().map(|path| {
             let path = path.as_str();
             session.repeat("watching", path, move || client.watch(path, mode))
         });
         let watching: Vec<_> = watching.collect();
         let watchers = stream::iter(watching).buffer_unordered(WATCHING_AT_ONCE);
         let watchers: Vec<PersistentWatcher> = watchers.try_collect().await?;
+        self.watched.extend(unwatched);
         let mut watches = locked(&self.shared.watches);
+        watches.roots.extend(new);
         for watcher in watchers {
             let place = watches.watchers.len();
             let woken = Arc::new(Woken {
@@ -117,7 +129,6 @@ impl TreeWatch {
             woken.wake();
         }
         drop(watches);
-        self.roots.extend(new);
         if self.collecting.is_empty() {
             let shared = Arc::clone(&self.shared);
             self.collecting.spawn(async move {
@@ -174,6 +185,7 @@ impl Watches {
                 continue;
             }
             match ZnodePath::of_server(&event.path) {
+                Some(path) if !self.roots.covers(&path) => {}
                 Some(path) if self.reports.paths.len() < REPORTS_MAX => {
                     self.reports.paths.insert(path);
                 }

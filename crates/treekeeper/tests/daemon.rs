@@ -19,6 +19,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::reconciler::requests::order_name;
 use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 use treekeeper_core::report::daemon::DaemonReport;
+use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
 
 use support::locks::{OtherClientLock, Style};
@@ -319,6 +320,32 @@ fn the_next_leader_goes_on_counting_heals() {
     waiting::wait("the heal that was ordered", || {
         scene.tree("/a") == "/a {\"x\":1}\n"
     });
+}
+
+#[test]
+fn a_service_that_registers_is_read_alone() {
+    const GET_CHILDREN: i32 = 8;
+    const MULTI_READ: i32 = 22;
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n");
+    let proxy = Proxy::start(&scene.connect);
+    let replica = Replica::start_at(&scene, &proxy.connect(&scene.connect), "one", RARELY);
+    replica.wait_for("in-sync");
+    let listings_after = |services: std::ops::Range<usize>| {
+        for service in services {
+            let reads = proxy.frames(MULTI_READ);
+            scene
+                .session
+                .create_ephemeral(&format!("/a/service-{service}"), b"");
+            waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
+        }
+        proxy.frames(GET_CHILDREN)
+    };
+    // During the first ones the daemon may still be busy with its start.
+    let before = listings_after(0..5);
+    assert!(before > 0, "the election and the lock's queue are listed");
+    assert_eq!(listings_after(5..8), before);
+    assert_eq!(replica.report().state.as_str(), "in-sync");
 }
 
 /// S2: what comes while the daemon works is not forgotten.

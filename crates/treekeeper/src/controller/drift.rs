@@ -14,7 +14,7 @@ use super::work::ended;
 use super::{Daemon, Notice};
 use crate::app::{Problem, status, sync};
 use crate::engine::Link;
-use crate::zk::{self, Session, Watching, ZkError};
+use crate::zk::{self, Session, WatchedChanges, Watching, ZkError};
 
 /// Znodes of a drift that are published by name.
 const DRIFTED_MAX: usize = 1_000;
@@ -59,10 +59,10 @@ impl Daemon {
     /// Looks at what others have written; only if that matters, the entire tree is compared next.
     pub(super) async fn glance(
         &mut self,
+        changes: &WatchedChanges,
         link: &mut Link,
         cancel: &CancellationToken,
     ) -> Result<(Ending, Drift), Problem> {
-        let changes = self.watching.as_ref().map(Watching::take).unwrap_or_default();
         if changes.hosts {
             self.hear(Event::HostsReported);
         }

@@ -21,9 +21,10 @@ use super::{Daemon, HEARTBEAT, Notice, Topic};
 use crate::app::request::SyncRequest;
 use crate::app::{Problem, status, sync};
 use crate::engine::{self, Job, Link, Update};
+use crate::zk::{WatchedChanges, Watching};
 
 impl Daemon {
-    /// Performs work to its end, and reads the cluster after it.
+    /// Performs work to its end, and reads the cluster after it, unless it was only about the managed tree.
     pub(super) async fn perform(&mut self, work: Work, cancel: &CancellationToken) -> Ending {
         self.was_aborted = false;
         let ending = match self.attempt(work, cancel).await {
@@ -48,10 +49,17 @@ impl Daemon {
                 return Err(no_session());
             }
         };
+        let watching = self.watching.as_ref().filter(|_| work == Work::Glance);
+        let changes = watching.map(Watching::take).unwrap_or_default();
         let done = match link.is_usable() {
-            true => self.work_on(work, &mut link, cancel).await,
+            true => self.work_on(work, &changes, &mut link, cancel).await,
             false => Err(no_session()),
         };
+        if changes.are_only_paths() && link.is_usable() && self.known.away.is_none() {
+            // Services that register below the managed tree must not cause a reading of all hosts each.
+            self.link = Some(link);
+            return done.map(|(ending, _)| ending);
+        }
         // Servers that don't answer must not keep a daemon that is asked to end.
         let read = cancel.run_until_cancelled(self.observe(&link)).await;
         match link.is_usable() {
@@ -82,6 +90,7 @@ impl Daemon {
     async fn work_on(
         &mut self,
         work: Work,
+        changes: &WatchedChanges,
         link: &mut Link,
         cancel: &CancellationToken,
     ) -> Result<(Ending, Drift), Problem> {
@@ -100,7 +109,7 @@ impl Daemon {
                 self.compare(Some(Bounds { held, within: None }), link, cancel)
                     .await
             }
-            Work::Glance => self.glance(link, cancel).await,
+            Work::Glance => self.glance(changes, link, cancel).await,
             Work::Obey => self.obey(link, cancel).await,
             Work::Forward => Ok((self.forward(link.session()).await?, self.drift())),
         }

@@ -40,6 +40,11 @@ impl WatchedChanges {
         *self == WatchedChanges::default()
     }
 
+    /// Returns whether znodes of the managed tree were written, and nothing else.
+    pub fn are_only_paths(&self) -> bool {
+        !(self.paths.is_empty() || self.hosts || self.called || self.everything)
+    }
+
     fn add(&mut self, path: ZnodePath) {
         if self.paths.len() < PATHS_MAX {
             self.paths.insert(path);

@@ -93,15 +93,16 @@ pub struct Report(Vec<Row>);
 impl Report {
     /// Adds a line whose `ratio` is checked against the budget.
     pub fn add(&mut self, work: &str, ours: String, baseline: String, ratio: f64, budget: Budget) {
-        // The table comes at the end, up to an hour later.
-        eprintln!("  {work}: {ours}; {baseline}; {ratio:.2} ({budget})");
-        self.0.push(Row {
+        let row = Row {
             work: work.to_owned(),
             ours,
             baseline,
             ratio,
             budget,
-        });
+        };
+        // The table comes at the end, up to an hour later.
+        eprintln!("{row}");
+        self.0.push(row);
     }
 
     /// Adds a peak of memory, in bytes; it may be twice the text and 600 bytes a znode.
@@ -153,29 +154,31 @@ impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "| work | ours | baseline | ratio | budget | |")?;
         writeln!(formatter, "| --- | --- | --- | --- | --- | --- |")?;
-        for row in &self.0 {
-            let verdict = match row.budget {
-                Budget::None => "",
-                budget if budget.is_met(row.ratio) => "pass",
-                _ => "**FAIL**",
-            };
-            let ratio = if row.ratio.is_nan() {
-                "-".to_owned()
-            } else {
-                format!("{:.2}", row.ratio)
-            };
-            let Row {
-                work,
-                ours,
-                baseline,
-                budget,
-                ..
-            } = row;
-            writeln!(
-                formatter,
-                "| {work} | {ours} | {baseline} | {ratio} | {budget} | {verdict} |"
-            )?;
-        }
-        Ok(())
+        self.0.iter().try_for_each(|row| writeln!(formatter, "{row}"))
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Row {
+            work,
+            ours,
+            baseline,
+            ratio,
+            budget,
+        } = self;
+        let verdict = match budget {
+            Budget::None => "",
+            budget if budget.is_met(*ratio) => "pass",
+            _ => "**FAIL**",
+        };
+        let ratio = match ratio.is_nan() {
+            true => "-".to_owned(),
+            false => format!("{ratio:.2}"),
+        };
+        write!(
+            formatter,
+            "| {work} | {ours} | {baseline} | {ratio} | {budget} | {verdict} |"
+        )
     }
 }

@@ -331,20 +331,21 @@ fn a_service_that_registers_is_read_alone() {
     let proxy = Proxy::start(&scene.connect);
     let replica = Replica::start_at(&scene, &proxy.connect(&scene.connect), "one", RARELY);
     replica.wait_for("in-sync");
-    let listings_after = |services: std::ops::Range<usize>| {
-        for service in services {
-            let reads = proxy.frames(MULTI_READ);
-            scene
-                .session
-                .create_ephemeral(&format!("/a/service-{service}"), b"");
-            waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
-        }
+    let listings_after = |service: usize| {
+        let reads = proxy.frames(MULTI_READ);
+        scene
+            .session
+            .create_ephemeral(&format!("/a/service-{service}"), b"");
+        waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
         proxy.frames(GET_CHILDREN)
     };
-    // During the first ones the daemon may still be busy with its start.
-    let before = listings_after(0..5);
-    assert!(before > 0, "the election and the lock's queue are listed");
-    assert_eq!(listings_after(5..8), before);
+    // The daemon may still be busy with its start. A reading of the cluster lists the lock's queue within a few multi-reads.
+    let mut listings = Vec::new();
+    let is_quiet = (0..30).map(listings_after).any(|count| {
+        listings.push(count);
+        listings.ends_with(&[count; 7])
+    });
+    assert!(is_quiet && listings.last() > Some(&0), "{listings:?}");
     assert_eq!(replica.report().state.as_str(), "in-sync");
 }
 

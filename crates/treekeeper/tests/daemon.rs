@@ -21,6 +21,7 @@ use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 use treekeeper_core::report::daemon::DaemonReport;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
+use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};
 
 use support::locks::{OtherClientLock, Style};
 use support::other_client::wait;
@@ -324,8 +325,6 @@ fn the_next_leader_goes_on_counting_heals() {
 
 #[test]
 fn a_service_that_registers_is_read_alone() {
-    const GET_CHILDREN: i32 = 8;
-    const MULTI_READ: i32 = 22;
     let scene = Scene::new();
     scene.deploy("/a\n  x = 1\n");
     let proxy = Proxy::start(&scene.connect);

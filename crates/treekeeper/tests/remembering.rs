@@ -19,6 +19,7 @@ use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::Plan;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::random::Random;
+use treekeeper_testkit::wire::{ADD_WATCH, MULTI_READ};
 use zookeeper_client::{Acl, Acls, AuthId, CreateMode, Permission};
 
 use support::in_process;
@@ -175,7 +176,6 @@ fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
 
 #[test]
 fn thousands_of_roots_share_a_watch_that_reports_only_them() {
-    const ADD_WATCH: i32 = 106;
     let mut daemon = Daemon::new();
     let text: String = (0..2_500).map(|root| format!("/r{root}\n")).collect();
     daemon.scene.deploy(&text);
@@ -241,7 +241,6 @@ fn what_is_remembered_is_what_a_new_session_reads() {
 
 #[test]
 fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_written() {
-    const MULTI_READ: i32 = 22;
     let mut daemon = Daemon::new();
     let chain: String = (0..30).map(|depth| format!("{:depth$}/n\n", "")).collect();
     daemon.scene.repository.commit(&[("a.zk", &chain)]);

@@ -14,6 +14,12 @@ pub const CONNECT: i32 = 0;
 pub const PING: i32 = Operation::Ping as i32;
 /// The opcode of a transaction.
 pub const MULTI: i32 = Operation::Multi as i32;
+/// The opcode of many reads in one request.
+pub const MULTI_READ: i32 = Operation::MultiRead as i32;
+/// The opcode of a listing of children.
+pub const GET_CHILDREN: i32 = Operation::GetChildren as i32;
+/// The opcode that sets a persistent watch.
+pub const ADD_WATCH: i32 = Operation::AddWatch as i32;
 
 /// Bytes of the length before a message.
 const LENGTH_BYTES: usize = 4;

@@ -11,7 +11,7 @@ mod jute;
 mod reply;
 mod request;
 
-pub use frame::{CONNECT, Frame, MULTI, PING, frames, integer};
+pub use frame::{ADD_WATCH, CONNECT, Frame, GET_CHILDREN, MULTI, MULTI_READ, PING, frames, integer};
 pub use jute::Unreadable;
 pub use reply::{
     Greeting, ReplyHeader, XID_EVENT, decode_connected, decode_event, decode_header, decode_reply,

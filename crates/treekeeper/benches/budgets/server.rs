@@ -2,7 +2,6 @@
 
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Instant;
 
 use memkeeper::database::{Reads, Request, SetData};
 use tokio::runtime::Runtime;
@@ -85,7 +84,7 @@ pub fn apply(
     let (mut ours, mut baseline) = (Vec::new(), Vec::new());
     for _ in 0..options.runs {
         let connect = zookeeper.chroot();
-        ours.push(runtime().block_on(apply_ours(&connect, desired)));
+        ours.push(apply_ours(&connect, desired));
         empty_again(&connect, &plan);
         let connect = prepared_chroot(zookeeper);
         baseline.push(apply_raw(&connect, &plan, &batches(&plan, &connect)));
@@ -123,20 +122,22 @@ fn batches(plan: &Plan, connect: &str) -> Vec<std::ops::Range<usize>> {
 }
 
 /// Returns the seconds of sending the transactions of a first sync, and nothing else of it.
-async fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
-    let session = Session::open(&session_options(connect)).await.expect("a session");
-    let commitment = first_commitment(&session, desired).await;
-    let begin = Instant::now();
-    let (answer, _) = zk::commit(&session, &commitment, &CancellationToken::new()).await;
-    let seconds = begin.elapsed().as_secs_f64();
+fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
+    let runtime = runtime();
+    let session = runtime
+        .block_on(Session::open(&session_options(connect)))
+        .expect("a session");
+    let commitment = runtime.block_on(first_commitment(&session, desired));
+    let (seconds, (answer, _)) =
+        timed(|| runtime.block_on(zk::commit(&session, &commitment, &CancellationToken::new())));
     assert!(matches!(answer, CommitAnswer::Applied { .. }), "{answer:?}");
-    session.close().await;
+    runtime.block_on(session.close());
     seconds
 }
 
 /// Runs a sync of an empty cluster, without git, until it holds the lock and wants to write.
 async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commitment> {
-    let mut operation = Operation::sync(SyncOptions::default(), context(session.chroot().len()));
+    let mut operation = Operation::sync(SyncOptions::default(), context(session.chroot_bytes()));
     let commit = Revision::parse(&"1".repeat(40)).expect("an id");
     let mut answer = Answer::Done;
     loop {

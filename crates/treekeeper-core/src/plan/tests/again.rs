@@ -166,8 +166,8 @@ proptest! {
             let budget = DeleteBudget { znodes_max: 1, percent_max: 10 };
             prop_assert_eq!(again.over_budget(&budget, None), plan.over_budget(&budget, None));
             memory.first_digest();
-            let (again, anew) = (memory.tree_digest(&desired), TreeDigest::of(&desired));
-            prop_assert_eq!(again.force(), anew.force());
+            let (again, full) = (memory.tree_digest(&desired), TreeDigest::of(&desired));
+            prop_assert_eq!(again.force(), full.force());
         }
     }
 }

@@ -174,7 +174,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     replica.wait_for("in-sync");
     assert_snapshot!(replica.said(&[&first, &second]), @"
     Stop: ALL STOP: no host deploys and no sync runs.
-    Resume: Resumed: hosts should run COMMIT.
+    Resumed: hosts should run COMMIT.
     Abort: the running operation ends.
     Interrupted; nothing was written.
     Resume: the cluster is neither stopped nor paused: its version is COMMIT.

@@ -84,12 +84,12 @@ impl fmt::Display for What {
                 force: by_force,
             } => format!("resume with {version}{}", force(by_force)),
             What::Pause(Hold::Hosts) => "pause of the hosts".to_owned(),
-            What::Pause(Hold::Sync { until }) => format!("pause of syncs until {until}"),
-            What::Pause(Hold::Heal { path: None, until }) => format!("pause of healing until {until}"),
+            What::Pause(Hold::Sync { until }) => format!("pause of syncs until {until:.0}"),
+            What::Pause(Hold::Heal { path: None, until }) => format!("pause of healing until {until:.0}"),
             What::Pause(Hold::Heal {
                 path: Some(path),
                 until,
-            }) => format!("pause of healing {path} until {until}"),
+            }) => format!("pause of healing {path} until {until:.0}"),
             What::Rollback {
                 target,
                 force: by_force,

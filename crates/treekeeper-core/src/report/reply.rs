@@ -2,7 +2,7 @@
 //!
 //! docs/schema has the schema of every command's object.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::line::Line;
 use crate::code::Code;
@@ -11,7 +11,7 @@ use crate::code::Code;
 pub const SCHEMA: u32 = 2;
 
 /// The word for how a command ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OutcomeWord {
     /// It has read or printed what it was asked for.

@@ -11,6 +11,7 @@ use serde_json::Value;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Failure;
+use treekeeper_core::report::reply::OutcomeWord;
 
 use super::problem::{Kind, Problem};
 use crate::http::{Address, Authorities, Call, Client, HttpError};
@@ -42,6 +43,7 @@ pub struct Remote {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Refusal {
+    outcome: Option<OutcomeWord>,
     reasons: Vec<String>,
     hints: Vec<String>,
     codes: Vec<String>,
@@ -134,6 +136,7 @@ impl Remote {
             StatusCode::CONFLICT => Kind::Refused,
             StatusCode::LOCKED => Kind::Stopped,
             StatusCode::TOO_MANY_REQUESTS => Kind::Busy,
+            _ if refusal.outcome == Some(OutcomeWord::Unknown) => Kind::Unknown,
             _ => Kind::Error,
         };
         let problem = Problem::of(kind, Failure::new(message));

@@ -175,7 +175,7 @@ impl Daemon {
             .filter(|activity| activity.order.as_deref() == Some(id));
         let texts: Vec<&str> = of_order.map(|activity| activity.text.as_str()).collect();
         match texts.is_empty() {
-            true => say::say("It is under way: `treekeeper activity --server URL` shows what becomes of it."),
+            true => say::say("It was accepted: `treekeeper activity --server URL` shows what becomes of it."),
             false => texts.iter().for_each(|text| say::say(&printable(text))),
         }
         Ok(Exit::Done)

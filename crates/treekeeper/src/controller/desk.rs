@@ -19,7 +19,7 @@ use treekeeper_core::report::{Line, interventions};
 
 use super::asked::{Asked, OrderId};
 use super::journal::Journal;
-use super::notice::of_order;
+use super::notice::{of_done_order, of_order};
 use super::{Settings, Snapshot};
 use crate::app::{Kind, Problem, intervene, pause};
 use crate::engine::{Access, Link};
@@ -58,12 +58,7 @@ impl Desk {
         let _ = tokio::time::timeout(ENDED_WITHIN, rest).await;
     }
 
-    async fn answer(&self, asked: Asked) {
-        let done = self.carry_out(asked.order, &asked.id).await;
-        let _ = asked.answer.send(done);
-    }
-
-    async fn carry_out(&self, order: Order, id: &OrderId) -> Result<(), Problem> {
+    async fn answer(&self, Asked { id, order, answer }: Asked) {
         let (done, link) = match &order.what {
             // Without a session, so that it also ends what hangs.
             What::Abort if self.snapshot.borrow().is_leader => {
@@ -71,19 +66,19 @@ impl Desk {
                 (Ok("the running operation ends".to_owned()), None)
             }
             _ => match self.open(&order.by).await {
-                Ok(mut link) => (on_session(&mut link, &order, id).await, Some(link)),
+                Ok(mut link) => (on_session(&mut link, &order, &id).await, Some(link)),
                 Err(problem) => (Err(problem), None),
             },
         };
-        let became = match &done {
-            Ok(became) => became.clone(),
-            Err(problem) => problem.to_string(),
-        };
-        self.journal.note(of_order(id, &order, &became));
+        self.journal.note(match &done {
+            Ok(became) => of_done_order(&id, &order, became),
+            Err(problem) => of_order(&id, &order, problem.message()),
+        });
+        // First, so that a session that is slow to close can't make a known outcome an unknown one.
+        let _ = answer.send(done.map(drop));
         if let Some(link) = link {
             link.close().await;
         }
-        done.map(drop)
     }
 
     async fn open(&self, by: &str) -> Result<Link, Problem> {

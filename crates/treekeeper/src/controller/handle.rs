@@ -18,7 +18,7 @@ use crate::app::Problem;
 /// How long the daemon may show no sign of life.
 const SILENT_MAX: Duration = Duration::from_secs(60);
 
-/// How long a person waits for the result of an order; what takes longer is in the activities.
+/// How long a person waits for the result of an order; after that it is unknown, until an activity tells it.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
 
 /// What the daemon has published last.
@@ -84,10 +84,11 @@ impl Handle {
         let _ = self.hook.try_send(());
     }
 
-    /// Takes an order, and returns its id once it is done or under way; activities name it.
+    /// Takes an order, and returns its id once it is done or recorded for the leader; activities name it.
     ///
     /// # Errors
-    /// A cluster that refuses it, or that can't be reached.
+    /// A cluster that refuses it, or that can't be reached; an unknown outcome, if the cluster has not answered within
+    /// 4 s or the daemon ends meanwhile.
     pub async fn order(&self, order: Order) -> Result<OrderId, Problem> {
         let (answer, answered) = oneshot::channel();
         let id = OrderId::new();
@@ -96,12 +97,16 @@ impl Handle {
             order,
             answer,
         };
-        let ends = || Problem::error("the daemon ends");
-        self.orders.send(asked).await.map_err(|_| ends())?;
-        match tokio::time::timeout(ANSWERED_WITHIN, answered).await {
-            Ok(Ok(done)) => done.map(|()| id),
-            Ok(Err(_)) => Err(ends()),
-            Err(_) => Ok(id),
+        let carried_out = async {
+            let sent = self.orders.send(asked).await;
+            sent.map_err(|_| Problem::error("the daemon ends"))?;
+            answered
+                .await
+                .unwrap_or_else(|_| Err(unconfirmed("before the daemon ended")))
+        };
+        match tokio::time::timeout(ANSWERED_WITHIN, carried_out).await {
+            Ok(done) => done.map(|()| id),
+            Err(_) => Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs()))),
         }
     }
 
@@ -151,4 +156,12 @@ impl Handle {
     pub fn is_alive(&self) -> bool {
         self.snapshot.borrow().beat.elapsed() < SILENT_MAX
     }
+}
+
+/// Returns that nobody knows what became of an order: silence must never read as a stop that holds.
+fn unconfirmed(when: &str) -> Problem {
+    Problem::unknown(format!(
+        "ZooKeeper has not confirmed the order {when}: it may or may not be carried out"
+    ))
+    .with_hint("look at the status when ZooKeeper answers again, and repeat the order if it is missing")
 }

@@ -1,6 +1,6 @@
 //! What a log should have of a daemon, and the activities that follow from it.
 
-use treekeeper_core::model::order::Order;
+use treekeeper_core::model::order::{Hold, Order, What};
 use treekeeper_core::model::{listed, printable};
 use treekeeper_core::operation::{Event, Outcome, Receipt};
 use treekeeper_core::reconciler::Role;
@@ -85,10 +85,28 @@ impl Notice {
 pub(super) fn of_order(id: &OrderId, order: &Order, became: &str) -> Note {
     let reason = order.reason.as_ref().map(|reason| format!(" ({reason})"));
     let text = format!("{}{}: {became}", order.what, reason.unwrap_or_default());
+    naming_order(id, order, &text)
+}
+
+/// Returns the activity of an order that was carried out; a result that names the order stands alone.
+pub(super) fn of_done_order(id: &OrderId, order: &Order, became: &str) -> Note {
+    let text = match (&order.what, &order.reason) {
+        // The sentence of a pause with an end has the reason in it.
+        (What::Pause(Hold::Sync { .. } | Hold::Heal { .. }), _)
+        | (What::Resume { force: false, .. } | What::Pause(_) | What::Unpin, None) => became.to_owned(),
+        (What::Resume { force: false, .. } | What::Pause(_) | What::Unpin, Some(reason)) => {
+            format!("{became} Reason: {reason}")
+        }
+        _ => return of_order(id, order, became),
+    };
+    naming_order(id, order, &text)
+}
+
+fn naming_order(id: &OrderId, order: &Order, text: &str) -> Note {
     Note {
         by: Some(printable(&order.by).into_owned()),
         order: Some(id.as_str().to_owned()),
-        ..Note::new(ActivityKind::Order, sentence(&printable(&text)))
+        ..Note::new(ActivityKind::Order, sentence(&printable(text)))
     }
 }
 

@@ -365,7 +365,10 @@ fn described(operation: &Operation) -> Value {
         },
     });
     let (status, meaning) = if is_order {
-        ("202", "It is done or under way; activities name it by this id")
+        (
+            "202",
+            "It is done, or recorded for the leader; activities name it by this id",
+        )
     } else {
         ("200", "As the commands print it with --json")
     };

@@ -58,7 +58,7 @@ fn an_admin_orders_everything() {
     wait("the rollback", || site.session.text("/hosts").contains(&first));
 
     browser.open(&site.url("/orders/unpin"));
-    send(&browser, "Unpin: ");
+    send(&browser, "Unpinned: ");
     site.session.set("/shop/database", br#"{"pool":99}"#);
     wait("the drift", || {
         browser.open(&site.url("/drift"));

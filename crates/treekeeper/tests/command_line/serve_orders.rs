@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use insta::assert_snapshot;
@@ -124,7 +124,7 @@ fn people_without_zookeeper_ask_the_daemon() {
     assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"Stop (fire): ALL STOP: no host deploys and no sync runs.");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
     run(&["status", "--exit-code"], 5);
-    assert_snapshot!(run(&["resume"], 0), @"Resume: Resumed: hosts should run COMMIT.");
+    assert_snapshot!(run(&["resume"], 0), @"Resumed: hosts should run COMMIT.");
     assert_snapshot!(run(&["sync", "--dry-run"], 64), @"
     error: the argument '--dry-run' cannot be used with '--server <URL>'
 
@@ -137,6 +137,29 @@ fn people_without_zookeeper_ask_the_daemon() {
     assert_snapshot!(stranger.expect(1).stderr, @"
     error: a token is needed
     hint: `--token-file FILE` or TREEKEEPER_TOKEN has it; `treekeeper token new` makes one
+    ");
+}
+
+#[test]
+fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
+    let desk = Desk::new();
+    let token = token(&desk, "ada", "admin");
+    // It takes connections and never answers.
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let connect = silent.local_addr().expect("an address").to_string();
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--tokens", "tokens"];
+    let treekeeper = Treekeeper::new(&connect, desk.repository.path());
+    treekeeper.file(
+        "tokens",
+        std::fs::read(desk.treekeeper.home().join("tokens")).expect("tokens"),
+    );
+    let mut daemon = Foreground::start_with_messages(&treekeeper, &arguments);
+    let line = daemon.line_with("treekeeper serves http://");
+    let server = line.rsplit(' ').next().expect("an address");
+    let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
+    assert_snapshot!(person.run(&["stop", "--server", server]).expect(8).stderr, @"
+    error[TK1101]: ZooKeeper has not confirmed the order within 4 s: it may or may not be carried out
+    hint: look at the status when ZooKeeper answers again, and repeat the order if it is missing
     ");
 }
 

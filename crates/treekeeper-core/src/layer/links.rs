@@ -44,7 +44,7 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
             message: message(link),
             primary: Label {
                 source: Arc::clone(&property.origin.source),
-                span: line(&property.origin.source.bytes, property.origin.line),
+                span: property.origin.span(),
                 text: String::new(),
             },
             secondary: None,
@@ -134,21 +134,6 @@ fn followed(node: &ZnodePath, key: &str, desired: &DesiredTree, known: &mut Know
         });
         known.learn(path, properties);
     }
-}
-
-/// Returns the span of a line's content; lines count from 1.
-fn line(bytes: &[u8], number: usize) -> std::ops::Range<usize> {
-    let mut start = 0;
-    for line in bytes.split(|byte| *byte == b'\n').take(number - 1) {
-        start += line.len() + 1;
-    }
-    let line = bytes[start.min(bytes.len())..]
-        .split(|byte| *byte == b'\n')
-        .next()
-        .unwrap_or_default();
-    let content = line.trim_ascii_start();
-    let at = start + line.len() - content.len();
-    at..at + content.trim_ascii_end().len()
 }
 
 #[cfg(test)]

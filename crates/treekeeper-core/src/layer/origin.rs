@@ -3,6 +3,7 @@
 //!
 //! Reads parsed files again, for one path: the trees that syncs are made from keep no places.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::Rules;
@@ -13,11 +14,23 @@ use crate::treefile::{FileTree, SourceFile};
 #[derive(Clone, Debug)]
 pub struct Origin {
     pub source: Arc<SourceFile>,
-    /// From 1.
-    pub line: usize,
+    /// The byte offset where its line's content begins.
+    at: usize,
 }
 
 impl Origin {
+    /// Returns the number of its line, from 1; counted when asked for, since a file may have a million.
+    pub fn line(&self) -> usize {
+        self.source.line_at(self.at)
+    }
+
+    /// Returns the bytes of its line in the file, without white space at the ends.
+    pub fn span(&self) -> Range<usize> {
+        let rest = &self.source.bytes[self.at..];
+        let line = &rest[..memchr::memchr(b'\n', rest).unwrap_or(rest.len())];
+        self.at..self.at + line.trim_ascii_end().len()
+    }
+
     /// Returns whether the file is an overlay, `.zkx`.
     pub fn is_overlay(&self) -> bool {
         self.source.name.ends_with(".zkx")
@@ -63,7 +76,7 @@ pub fn origins(files: &[FileTree], rules: &Rules, path: &ZnodePath) -> Option<No
     for file in ordered {
         let at = |at: u32| Origin {
             source: file.source.clone(),
-            line: line_of(&file.source.bytes, at),
+            at: at as usize,
         };
         for node in writers(file, &wanted) {
             let node = &file.nodes[node];
@@ -122,11 +135,6 @@ fn writers(file: &FileTree, wanted: &[&str]) -> Vec<usize> {
     found
 }
 
-fn line_of(bytes: &[u8], at: u32) -> usize {
-    let before = &bytes[..bytes.len().min(at as usize)];
-    1 + before.iter().filter(|byte| **byte == b'\n').count()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -143,7 +151,7 @@ mod tests {
                 parse(Arc::new(source), &ParseLimits::default()).0
             })
             .collect();
-        let place = |origin: &Origin| format!("{}:{}", origin.source.name, origin.line);
+        let place = |origin: &Origin| format!("{}:{}", origin.source.name, origin.line());
         let places = |all: &[Origin]| all.iter().map(place).collect::<Vec<_>>().join(" ");
         let rules = Rules {
             overlay,

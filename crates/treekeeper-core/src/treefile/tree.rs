@@ -13,6 +13,14 @@ pub struct SourceFile {
     pub bytes: Vec<u8>,
 }
 
+impl SourceFile {
+    /// Returns the number of the line, from 1, that the byte offset `at` is in; it counts all lines before it.
+    pub fn line_at(&self, at: usize) -> usize {
+        let before = &self.bytes[..at.min(self.bytes.len())];
+        1 + memchr::memchr_iter(b'\n', before).count()
+    }
+}
+
 /// A property, symbolic link (key ends in ` ->`) or property link (key ends in ` =>`) of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FileProperty {

@@ -121,7 +121,7 @@ pub fn blame(
     let Some((origin, overridden, property)) = origin_of(&found, text_key.as_ref()) else {
         return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
     };
-    let mut blamed = repository.blame(&revision, &origin.source.name, origin.line)?;
+    let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
     let (mut place_of_value, mut others) = (place(&origin), overridden.iter().map(place).collect::<Vec<_>>());
     if let Some(file) = property.as_ref().and_then(|_| file_of_value(&origin)) {
         let of_file = repository.last_change(&revision, &file)?;
@@ -223,7 +223,7 @@ fn place_in_mount(
             .iter()
             .find(|leaf| rest.is_empty() || is_here(leaf))
             .map_or(0, |leaf| leaf.at.start);
-        let line = 1 + file.bytes[..at].iter().filter(|byte| **byte == b'\n').count();
+        let line = file.line_at(at);
         let blamed = repository.blame(revision, &mount.from, line)?;
         return Ok((mount.from.clone(), line, blamed));
     }
@@ -436,11 +436,7 @@ fn text_of(path: &ZnodePath, key: &Text, value: &Value, names: &[String]) -> Str
 
 /// Returns the file that is the value of a property, if its line names one.
 fn file_of_value(origin: &Origin) -> Option<String> {
-    let line = origin
-        .source
-        .bytes
-        .split(|byte| *byte == b'\n')
-        .nth(origin.line - 1)?;
+    let line = &origin.source.bytes[origin.span()];
     let path = treefile::named_in(std::str::from_utf8(line).ok()?)?;
     Some(file_path::below(
         treefile::directory_of(&origin.source.name),
@@ -451,7 +447,7 @@ fn file_of_value(origin: &Origin) -> Option<String> {
 fn place(origin: &Origin) -> PlaceReport {
     PlaceReport {
         file: origin.source.name.clone(),
-        line: origin.line,
+        line: origin.line(),
         layer: match origin.is_overlay() {
             true => LayerWord::Overlay,
             false => LayerWord::Base,

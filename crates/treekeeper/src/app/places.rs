@@ -70,7 +70,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Plac
         let Some(origin) = property.map(|property| &property.origin).or(found.nodes.first()) else {
             continue;
         };
-        let (file, line) = (&origin.source.name, origin.line);
+        let (file, line) = (&origin.source.name, origin.line());
         let blamed = match places.len() < COMMITS_MAX {
             true => source.blame(revision, file, line).ok(),
             false => None,

@@ -202,7 +202,7 @@ impl<'a> ShownLine<'a> {
             .unwrap_or(bytes.len() - start);
         let line = &bytes[start..start + length];
         let line = line.strip_suffix(b"\r").unwrap_or(line);
-        let number = 1 + bytes[..start].iter().filter(|byte| **byte == b'\n').count();
+        let number = label.source.line_at(start);
         ShownLine {
             number,
             before: &bytes[..start],

@@ -6,6 +6,7 @@ mod fleet;
 mod hosts_path;
 mod lock_style;
 mod meaning;
+mod roots;
 mod state;
 mod stop;
 

@@ -7,8 +7,9 @@ use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
+use super::roots::{self, Roots};
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, StopNote};
-use crate::model::{ClusterVersion, DataVersion, Revision, Zxid, check_name, hex, json_value, printable};
+use crate::model::{ClusterVersion, DataVersion, Revision, Zxid, hex, json_value, printable};
 
 /// The only schema of the state node that this release writes and reads.
 pub const STATE_SCHEMA: u32 = 1;
@@ -75,37 +76,6 @@ impl Pin {
         ))
         .into_owned()
     }
-}
-
-/// The node at [`ROOTS_PATH`].
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-struct Roots {
-    #[serde(deserialize_with = "names")]
-    roots: BTreeSet<String>,
-    #[serde(deserialize_with = "names")]
-    orphans: BTreeSet<String>,
-}
-
-impl Roots {
-    /// Removes what no znode can be named, and returns how many that were.
-    fn remove_odd(&mut self) -> usize {
-        let all = self.roots.len() + self.orphans.len();
-        for names in [&mut self.roots, &mut self.orphans] {
-            names.retain(|name| name.split('/').all(|part| check_name(part).is_ok()));
-        }
-        all - self.roots.len() - self.orphans.len()
-    }
-}
-
-/// Reads names that are nearly always sorted: a set is built from the list faster than name by name.
-fn names<'de, D: Deserializer<'de>>(names: D) -> Result<BTreeSet<String>, D::Error> {
-    let name = |listed| match listed {
-        serde_json::Value::String(name) => name,
-        // No znode has this name either.
-        _ => String::new(),
-    };
-    Ok(Vec::deserialize(names)?.into_iter().map(name).collect())
 }
 
 /// How an earlier transaction of a sync ended.
@@ -241,11 +211,7 @@ impl ClusterState {
 
     /// Returns the bytes of the node at [`ROOTS_PATH`].
     pub fn roots_bytes(&self) -> Vec<u8> {
-        let roots = Roots {
-            roots: BTreeSet::clone(&self.roots),
-            orphans: self.orphans.clone(),
-        };
-        serde_json::to_vec(&roots).unwrap_or_else(|_| unreachable!("names are plain JSON"))
+        roots::to_bytes(&self.roots, &self.orphans)
     }
 
     /// Returns the commit that is on its way, or `a commit`.
@@ -353,11 +319,11 @@ impl StateReading {
             StateReading::Present(state, version) => (state, version),
             other => return other,
         };
-        match serde_json::from_slice::<Roots>(data) {
-            Ok(mut roots) => {
-                state.odd_roots = roots.remove_odd();
-                state.roots = Arc::new(roots.roots);
-                state.orphans = roots.orphans;
+        match Roots::read(data) {
+            Ok(Roots { roots, orphans }) => {
+                state.odd_roots = roots.odd + orphans.odd;
+                state.roots = Arc::new(roots.names);
+                state.orphans = orphans.names;
                 state.roots_version = Some(roots_version);
                 StateReading::Present(state, version)
             }

@@ -106,6 +106,7 @@ pub fn text(literals: &str) -> Result<Text, ExpressionError> {
 ///
 /// # Errors
 /// As [`evaluate_property`].
+#[inline]
 pub(crate) fn write_property(
     expression: &str,
     key: &str,

@@ -12,6 +12,7 @@ const FLOAT_DIGITS_MAX: usize = 15;
 
 /// Appends the stored form of `expression`, for any property other than `string_value`, and returns whether
 /// it did.
+#[inline]
 pub(super) fn copy(expression: &str, out: &mut Vec<u8>) -> bool {
     let bytes = expression.as_bytes();
     match bytes {

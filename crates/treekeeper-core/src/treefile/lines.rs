@@ -32,7 +32,7 @@ pub(super) const fn blank(byte: u8) -> bool {
 }
 
 /// Parses `content`, which is neither empty nor has white space at its ends.
-#[inline]
+#[inline(always)]
 pub(super) fn read(content: &str) -> Line<'_> {
     let line = Words::new(content.as_bytes());
     if let Some((name, start)) = line.plain_property() {
@@ -202,6 +202,7 @@ struct Words<'a> {
 }
 
 impl<'a> Words<'a> {
+    #[inline(always)]
     fn new(bytes: &'a [u8]) -> Words<'a> {
         let (mut first, mut classes) = (0, 0);
         while first < bytes.len() {
@@ -231,6 +232,7 @@ impl<'a> Words<'a> {
     }
 
     /// Finds `name = expression` where nothing else is possible, which covers most lines.
+    #[inline]
     fn plain_property(&self) -> Option<(usize, usize)> {
         let is_plain = self.classes & EQUALS == 0
             && self.bytes.get(self.second) == Some(&b'=')

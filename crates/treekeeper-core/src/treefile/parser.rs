@@ -20,7 +20,7 @@ use super::statements::{self, Length};
 use super::tree::{is_path, levels};
 use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
 use crate::expression::{self, ExpressionError};
-use crate::model::check_name;
+use crate::model::{check_name, json, unprintable};
 
 /// Parses `source` and returns the tree and everything that is wrong, in the order of its lines.
 ///
@@ -347,9 +347,8 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
     }
 
     fn link(&mut self, content: Content<'a>, name: &'a str, kind: Kind, target: &'a str) {
-        let is_plain = target.bytes().all(|byte| matches!(byte, b' '..=b'~'));
-        let mut characters = target.chars().filter(|_| !is_plain);
-        if let Some(character) = characters.find(|character| crate::model::unprintable(*character)) {
+        let is_plain = json::is_plain(target.as_bytes());
+        if !is_plain && let Some(character) = target.chars().find(|character| unprintable(*character)) {
             let at = content.end() - target.len();
             self.report.bad_target(at..content.end(), character);
         }

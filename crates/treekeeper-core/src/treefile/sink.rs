@@ -86,6 +86,7 @@ impl<'a> Key<'a> {
     }
 
     /// Appends the stored key as canonical JSON.
+    #[inline]
     pub(super) fn write_json(self, out: &mut Vec<u8>) {
         if self.kind == Kind::Quoted {
             return json::write_text(unquoted(self.name).as_bytes(), out);

@@ -73,6 +73,7 @@ pub(super) fn is_path(name: &str) -> bool {
 }
 
 /// Returns how many levels a node's name spans, and how many bytes of its path.
+#[inline]
 pub(super) fn levels(name: &str) -> (usize, usize) {
     if !is_path(name) {
         return (1, name.len() + 1);

@@ -96,7 +96,7 @@ impl<'a> Indents<'a> {
     }
 
     /// Makes the entry of lines indented by `blanks` the top of the stack.
-    #[inline]
+    #[inline(always)]
     pub(super) fn place(&mut self, blanks: usize) -> Result<(), Misplaced> {
         let indent = blanks + 1;
         let under_property = matches!(self.open[self.top].item, Item::Property);

@@ -1,12 +1,12 @@
 //! Parses a valid command line without building the options of every command first.
 //!
-//! clap gives each of thirty commands copies of the global options before it parses any; that is most of what
+//! clap builds each of forty commands and gives it copies of the global options before it parses any; that is most of what
 //! a short command costs. Anything not plainly valid is left to it: help, hints and errors are clap's own.
 
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
-use clap::{Args, FromArgMatches, Subcommand};
+use clap::{Args, FromArgMatches};
 
 use super::arguments::{Arguments, VERSION};
 use super::commands::Command;
@@ -30,17 +30,17 @@ pub fn read() -> Result<Arguments, clap::Error> {
 
 /// Parses with only the first command named; `None` if that needs all of them.
 fn quickly(line: &[OsString]) -> Option<Result<Arguments, clap::Error>> {
-    let commands = Command::augment_subcommands(clap::Command::new("treekeeper"));
-    let named = line.iter().skip(1).find_map(|word| {
-        let word = word.to_str()?;
-        commands
-            .get_subcommands()
-            .find(|command| command.get_name() == word)
-    });
+    let named = line
+        .iter()
+        .skip(1)
+        .find_map(|word| Command::alone(word.to_str()?));
     let root = clap::Command::new("treekeeper")
         .version(env!("CARGO_PKG_VERSION"))
         .long_version(VERSION);
-    let root = Global::augment_args(root).subcommands(named.cloned());
+    let mut root = Global::augment_args(root);
+    if let Some(add) = named {
+        root = add(root);
+    }
     match root.try_get_matches_from(line) {
         Ok(matches) => Arguments::from_arg_matches(&matches).ok().map(Ok),
         Err(answer) if answer.kind() == ErrorKind::DisplayVersion => Some(Err(answer)),

@@ -20,6 +20,7 @@ pub use fleet::{Deploying, Drained, Enrolment, Fleet, ROLLOUT_PATH, ROSTER_PATH,
 pub use hosts_path::HostsPath;
 pub use lock_style::LockStyle;
 pub use meaning::Meaning;
+pub use roots::RootNames;
 pub use state::{
     ClusterState, KeptGrants, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateReading,
 };

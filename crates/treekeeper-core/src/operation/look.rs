@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Event, Failure, Goal, Mode, Operation, Request, Scope, Stage, Timestamp, denial};
 use crate::gate;
-use crate::model::cluster::ClusterState;
+use crate::model::cluster::{ClusterState, RootNames};
 use crate::model::protect::Protection;
 use crate::model::remedy::Fix;
 use crate::model::{DesiredTree, LiveTree, Redaction, RootScope, ZnodePath, printable};
@@ -225,9 +225,9 @@ impl Operation {
     }
 
     /// Returns the managed roots of the commit, for the state; `before` has them nearly always.
-    pub(super) fn managed_roots(&self, before: &ClusterState) -> Arc<BTreeSet<String>> {
+    pub(super) fn managed_roots(&self, before: &ClusterState) -> RootNames {
         let Some(desired) = &self.files.desired else {
-            return Arc::default();
+            return RootNames::default();
         };
         let trimmed = desired
             .roots
@@ -235,8 +235,8 @@ impl Operation {
             .filter(|(_, scope)| **scope == RootScope::Trim);
         let trimmed = trimmed.map(|(root, _)| &**root);
         match trimmed.clone().eq(before.roots.iter().map(String::as_str)) {
-            true => Arc::clone(&before.roots),
-            false => Arc::new(trimmed.map(str::to_owned).collect()),
+            true => before.roots.clone(),
+            false => trimmed.map(str::to_owned).collect(),
         }
     }
 }

@@ -325,7 +325,7 @@ fn clean() -> ClusterState {
     state.repository = Some(revision(ROOT));
     state.meaning = Some(Meaning::default());
     state.generation = 1;
-    state.roots = Arc::new(["a".to_owned()].into());
+    state.roots = ["a".to_owned()].into_iter().collect();
     state.roots_version = Some(DataVersion(7));
     state
 }

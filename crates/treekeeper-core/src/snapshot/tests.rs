@@ -49,7 +49,7 @@ fn cluster() -> ClusterReading {
     let mut state = ClusterState::initial(LockStyle::Kazoo, "ada@ops-1", "2026-01-02T03:04:05Z");
     let commit = Revision::parse(&("c0ffee".repeat(6) + "c0ff")).unwrap();
     state.commit = Some(commit.clone());
-    state.roots = Arc::new(["cms".to_owned()].into());
+    state.roots = ["cms".to_owned()].into_iter().collect();
     state.remember("0123", 1, &commit);
     ClusterReading {
         hosts_node: Some(HostsNode::new(b"{\"version\":null,\"other\":1}", DataVersion(5))),

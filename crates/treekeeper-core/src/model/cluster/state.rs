@@ -1,13 +1,12 @@
 //! Treekeeper's own state: what was deployed, how far a sync has come, and what an operator has said of it.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-use super::roots::{self, Roots};
+use super::roots::{self, RootNames, Roots};
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, StopNote};
 use crate::model::{ClusterVersion, DataVersion, Revision, Zxid, hex, json_value, printable};
 
@@ -138,7 +137,7 @@ pub struct ClusterState {
     /// Top-level nodes that the commit's `.zk` files define, and its mounts outside of these, without the leading slash;
     /// kept at [`ROOTS_PATH`].
     #[serde(skip)]
-    pub roots: Arc<BTreeSet<String>>,
+    pub roots: RootNames,
     /// The same of earlier commits, as far as they were not pruned; kept at [`ROOTS_PATH`].
     #[serde(skip)]
     pub orphans: BTreeSet<String>,
@@ -191,7 +190,7 @@ impl ClusterState {
             stop: None,
             by: by.to_owned(),
             at: at.to_owned(),
-            roots: Arc::default(),
+            roots: RootNames::default(),
             orphans: BTreeSet::new(),
             odd_roots: 0,
             roots_version: None,
@@ -320,10 +319,8 @@ impl StateReading {
             other => return other,
         };
         match Roots::read(data) {
-            Ok(Roots { roots, orphans }) => {
-                state.odd_roots = roots.odd + orphans.odd;
-                state.roots = Arc::new(roots.names);
-                state.orphans = orphans.names;
+            Ok(Roots { roots, orphans, odd }) => {
+                (state.roots, state.orphans, state.odd_roots) = (roots, orphans, odd);
                 state.roots_version = Some(roots_version);
                 StateReading::Present(state, version)
             }

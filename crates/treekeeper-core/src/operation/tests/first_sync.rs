@@ -5,7 +5,7 @@ use super::*;
 /// Returns a cluster that has never managed `/a`, in which others keep `/a/theirs` and the property `owner`.
 fn world() -> World {
     let mut state = clean();
-    state.roots = Arc::default();
+    state.roots = Default::default();
     World {
         live: live(&[("/a", "{\"owner\":1,\"v\":1}"), ("/a/theirs", "")]),
         readings: VecDeque::from([cluster(&format!("{{\"version\":\"{OLD}\"}}"), state)]),

@@ -148,6 +148,8 @@ impl Checker {
     }
 
     /// S7: the same change of others is reverted three times an hour, not more, whichever daemons lead.
+    ///
+    /// A heal in batches that has to plan again is one heal, also if the change has come back meanwhile.
     pub(super) fn judge_heal(&mut self, operation: Operation, change: &Applied) {
         let Some(daemon) = self.records[operation.0].permit.heals else {
             return;
@@ -157,8 +159,8 @@ impl Checker {
         let key = format!("{path} {found:?}");
         let now = self.now;
         let heals = self.heals.entry(key).or_default();
-        heals.retain(|healed| now - healed < HOUR);
-        heals.push(now);
+        heals.retain(|_, healed| now - *healed < HOUR);
+        heals.entry(operation).or_insert(now);
         if heals.len() > HEALS_MAX {
             let what = format!("daemon {} reverts the same change of {path} again", daemon.0);
             self.blame("S7", what);

@@ -179,8 +179,8 @@ pub struct Checker {
     rollouts: rollout::Rollouts,
     records: Vec<Record>,
     daemons: Vec<daemon::Daemon>,
-    /// When daemons reverted each change, by znode and what was there, since another commit was named.
-    heals: BTreeMap<String, Vec<Micros>>,
+    /// Which heals reverted each change and when, by znode and what was there, since another commit was named.
+    heals: BTreeMap<String, BTreeMap<Operation, Micros>>,
     /// Whose candidate was the first among daemons, since when.
     leaders: Vec<(Moment, i64)>,
     /// The commit that others' changes are reverted to.

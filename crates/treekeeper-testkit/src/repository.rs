@@ -71,7 +71,13 @@ impl Repository {
     /// Writes an executable script and returns its path.
     pub fn script(&self, name: &str, text: &str) -> PathBuf {
         let path = self.directory.path().join("bin").join(name);
-        fs::write(&path, format!("#!/bin/sh\n{text}\n")).expect("a file can be written");
+        let draft = self.directory.path().join(format!("{name}.draft"));
+        fs::write(&draft, format!("#!/bin/sh\n{text}\n")).expect("a file can be written");
+        // Another process writes it: a child that another test forks meanwhile would inherit our descriptor, and a file
+        // that is open for writing can't be run.
+        let copied = Command::new("cp").args([&draft, &path]).status();
+        assert!(copied.is_ok_and(|status| status.success()), "cp copies a script");
+        fs::remove_file(&draft).expect("it is ours");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it is ours");
         path
     }

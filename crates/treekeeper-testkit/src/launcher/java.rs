@@ -78,6 +78,17 @@ impl Process {
             .args([format!("-{signal}"), self.id().to_string()])
             .status();
     }
+
+    /// Returns whether all its threads are stopped or have ended; without `/proc`, always.
+    pub fn stands_still(&self) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.id()));
+        threads.into_iter().flatten().flatten().all(|thread| {
+            let stat = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+            // The state follows the name, which may contain anything.
+            let state = stat.rsplit_once(") ").map(|(_, rest)| rest);
+            state.is_none_or(|state| state.starts_with(['T', 't', 'Z', 'X']))
+        })
+    }
 }
 
 impl Drop for Process {

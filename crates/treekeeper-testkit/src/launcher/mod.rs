@@ -145,6 +145,10 @@ impl ZooKeeper {
     /// Suspends the process.
     pub fn pause(&self) {
         self.signal("STOP");
+        if let Some(process) = &self.process {
+            // Threads stop one by one, and the last may still answer a request.
+            crate::waiting::wait("the server to stand still", || process.stands_still());
+        }
     }
 
     /// Resumes a suspended process.

@@ -147,17 +147,10 @@ fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
     // It takes connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
     let connect = silent.local_addr().expect("an address").to_string();
-    let arguments = ["serve", "--listen", "127.0.0.1:0", "--tokens", "tokens"];
-    let treekeeper = Treekeeper::new(&connect, desk.repository.path());
-    treekeeper.file(
-        "tokens",
-        std::fs::read(desk.treekeeper.home().join("tokens")).expect("tokens"),
-    );
-    let mut daemon = Foreground::start_with_messages(&treekeeper, &arguments);
-    let line = daemon.line_with("treekeeper serves http://");
-    let server = line.rsplit(' ').next().expect("an address");
+    let (_daemon, address) = desk.serve(&["--tokens", "tokens", "--zookeeper", &connect]);
+    let server = format!("http://{address}");
     let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
-    assert_snapshot!(person.run(&["stop", "--server", server]).expect(8).stderr, @"
+    assert_snapshot!(person.run(&["stop", "--server", &server]).expect(8).stderr, @"
     error[TK1101]: ZooKeeper has not confirmed the order within 4 s: it may or may not be carried out
     hint: look at the status when ZooKeeper answers again, and repeat the order if it is missing
     ");

@@ -1,6 +1,6 @@
 //! The laws that must hold for any bytes: one function per fuzz target, which panics where a law is broken.
 //!
-//! `crates/treekeeper/tests/fuzz_twins.rs` includes this file and runs the same functions in the gate, over
+//! `crates/treekeeper/tests/integration/fuzz_twins.rs` includes this file and runs the same functions in the gate, over
 //! the seed corpus, the inputs that were found, and random bytes.
 
 use std::collections::BTreeMap;

@@ -9,10 +9,10 @@ use treekeeper_testkit::http;
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use crate::Options;
-use crate::foreground::Foreground;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::process;
 use crate::program::Program;
+use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 
 const ZNODES: usize = 10_000;

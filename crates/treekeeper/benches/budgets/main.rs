@@ -17,9 +17,6 @@ mod far;
 mod files;
 // Made for tests, which use all of it.
 mod following;
-#[allow(dead_code)]
-#[path = "../../tests/command_line/foreground.rs"]
-mod foreground;
 mod growth;
 mod incremental;
 mod language;

@@ -1,13 +1,14 @@
 //! What treekeeper's own integration tests share, in addition to the test kit: scenes, cases, other clients
 //! and their locks, keys, the binary of this build.
 //!
-//! Each test binary includes this with `mod support;`. Nothing here but `mirror` and `in_process` depends on
+//! The integration tests and the benchmark include it as `support`. Nothing here but `mirror` and `in_process` depends on
 //! treekeeper's internals: the rest only starts servers, connects to them and runs the program.
 
 // Every test binary compiles all of this and uses a part of it; a failed `unwrap` is a failed test.
 #![allow(dead_code, unused_imports, clippy::unwrap_used)]
 
 pub mod cases;
+pub mod foreground;
 pub mod in_process;
 pub mod keys;
 pub mod leaves;

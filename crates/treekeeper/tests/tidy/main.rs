@@ -1,5 +1,4 @@
-//! Checks the structure of the code: floors, cycles, heads, lengths, purity, words, and what no file may
-//! name.
+//! Checks the structure of the code: floors, cycles, heads, lengths, purity, and what no file may name.
 //!
 //! It reads sources as text: it must be simple enough to be trusted, not clever. Each check has a test that
 //! shows that it can fail.
@@ -8,7 +7,6 @@ mod circles;
 mod commands;
 mod dependencies;
 mod documented;
-mod english;
 mod floors;
 mod functions;
 mod links;

@@ -1,0 +1,8 @@
+//! The integration tests of the test kit.
+
+mod apart;
+mod launcher;
+mod plain_client;
+mod proxy;
+mod repository;
+mod runner;

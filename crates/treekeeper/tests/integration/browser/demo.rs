@@ -1,0 +1,32 @@
+//! The demo's cluster, on which people see the dashboard first.
+
+use super::driver::{Browser, Setup, wait};
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+#[test]
+fn the_demo_shows_every_state() {
+    let treekeeper = Treekeeper::offline();
+    let mut demo = Foreground::start(&treekeeper, &["demo", "--keep", "--fast"]);
+    let address = demo.line_with("The dashboard: ").replace("The dashboard: ", "");
+    let token = demo.line_with("Log in with the token ");
+    let token = token.rsplit(' ').next().expect("a token");
+    demo.line_with("Then edit");
+    let browser = Browser::start(Setup::default());
+    browser.open(&format!("{address}/login"));
+    browser.fill("#token", token);
+    browser.press("Log in");
+    for word in [
+        "is not deployed",
+        "drifted",
+        "converged",
+        "behind",
+        "failed",
+        "missing",
+        "no space left",
+    ] {
+        wait(word, || browser.text().contains(word));
+    }
+    demo.signal("-INT");
+    assert_eq!(demo.finish().0, 0);
+}

@@ -1,0 +1,63 @@
+//! Pages that are left open: they follow, cost one stream, and say so when they can't.
+
+use serde_json::json;
+
+use super::driver::{Browser, Setup, wait};
+use super::site::Site;
+
+/// Tabs that hold the lock under which one of them listens, and those that wait for it.
+const LISTENERS: &str = "return navigator.locks.query().then((it) => [it.held.length, it.pending.length])";
+
+#[test]
+fn six_tabs_have_one_stream_and_all_of_them_follow() {
+    let mut site = Site::new(&[]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "viewer");
+    for _ in 0..5 {
+        browser.new_tab();
+        browser.open(&site.url("/"));
+    }
+    assert_eq!(browser.tabs().len(), 6);
+    wait("one listener", || browser.run(LISTENERS)[0] == json!(1));
+    let commit = site.repository.commit(&[(
+        "shop.zk",
+        "/shop : web shop\n  workers = 3\n  /database\n  /preview\n",
+    )]);
+    wait("the sync", || site.session.text("/hosts").contains(&commit));
+    for tab in browser.tabs() {
+        browser.turn_to(&tab);
+        wait("the commit", || browser.text().contains(&commit[..12]));
+        assert_eq!(browser.run(LISTENERS)[0], json!(1));
+    }
+}
+
+#[test]
+fn a_server_that_goes_is_missed_and_found_again() {
+    let mut site = Site::new(&[]);
+    let browser = Browser::start(Setup::default());
+    let browser = &browser;
+    site.log_in(browser, "viewer");
+    site.daemon.signal("-KILL");
+    wait("the message", || {
+        browser.text().contains("The server does not answer")
+    });
+    // Sessions were in its memory: whoever comes back logs in again.
+    site.restart();
+    wait("the login", || browser.text().contains("Your login has ended"));
+    site.log_in(browser, "operator");
+    wait("the page", || !browser.text().contains("does not answer"));
+}
+
+#[test]
+fn a_token_that_ends_ends_the_stream() {
+    let mut site = Site::new(&[]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "viewer");
+    wait("the listener", || browser.run(LISTENERS)[0] == json!(1));
+    site.change_tokens("");
+    wait("the message", || browser.text().contains("Your login has ended"));
+    // Nobody asks again and again.
+    wait("the end", || browser.run(LISTENERS) == json!([0, 0]));
+    browser.press("Log in");
+    wait("the form", || browser.address() == site.url("/login"));
+}

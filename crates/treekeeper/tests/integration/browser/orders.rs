@@ -1,0 +1,144 @@
+//! What people can order from a page, and who may.
+
+use std::fmt::Write as _;
+
+use insta::assert_snapshot;
+
+use super::driver::{Browser, Setup, wait};
+use super::site::Site;
+
+/// Sends a form, and waits for what became of the order.
+fn send(browser: &Browser, answer: &str) {
+    browser.click("main form button");
+    wait(answer, || browser.text().contains(answer));
+}
+
+#[test]
+fn an_admin_orders_everything() {
+    let mut site = Site::new(&["--drift", "report"]);
+    let browser = Browser::start(Setup::default());
+    site.log_in(&browser, "admin");
+    let first = site.repository.git(&["rev-parse", "HEAD"]).trim().to_owned();
+
+    browser.press("Stop");
+    browser.fill("#reason", "fire");
+    send(&browser, "Stop (fire)");
+    assert!(site.session.text("/hosts").contains("null"));
+    // The page changes by itself: nothing is loaded again.
+    wait("the way back", || browser.has("a[href='/orders/resume']"));
+    browser.click("a[href='/orders/resume']");
+    send(&browser, "Resumed");
+    assert!(site.session.text("/hosts").contains(&first));
+
+    browser.open(&site.url("/orders/pause"));
+    browser.fill("#reason", "a move");
+    send(&browser, "Syncs by daemons are paused until");
+    let second = site.repository.commit(&[(
+        "shop.zk",
+        "/shop : web shop\n  workers = 7\n  /database\n  /preview\n",
+    )]);
+    wait("the commit", || {
+        browser.open(&site.url("/plan"));
+        browser.text().contains("workers = 2 -> 7")
+    });
+    browser.press("Sync now");
+    send(&browser, "Sync: begins");
+    wait("the sync", || site.session.text("/hosts").contains(&second));
+    assert!(site.session.text("/shop").contains('7'));
+
+    wait("the history", || {
+        browser.open(&site.url("/history"));
+        browser.has("a[aria-label^='Roll back to']")
+    });
+    browser.click("a[aria-label^='Roll back to']");
+    // Its plan comes first.
+    wait("the plan", || browser.text().contains("workers = 7 -> 2"));
+    browser.fill("#reason", "a mistake");
+    send(&browser, "Rollback to");
+    wait("the rollback", || site.session.text("/hosts").contains(&first));
+
+    browser.open(&site.url("/orders/unpin"));
+    send(&browser, "Unpinned: ");
+    site.session.set("/shop/database", br#"{"pool":99}"#);
+    wait("the drift", || {
+        browser.open(&site.url("/drift"));
+        browser.text().contains("pool = 99 -> 10")
+    });
+    browser.press("Heal");
+    send(&browser, "Heal: begins");
+    wait("the heal", || site.session.text("/shop/database").contains("10"));
+
+    browser.open(&site.url("/orders/abort"));
+    browser.fill("#reason", "for nothing");
+    send(&browser, "Abort (for nothing)");
+}
+
+#[test]
+fn a_page_offers_what_its_reader_may_do() {
+    let mut site = Site::new(&[]);
+    let mut table = String::new();
+    for role in ["viewer", "operator", "admin"] {
+        let cookie = site.cookie(role);
+        for order in [
+            "stop", "resume", "pause", "rollback", "unpin", "heal", "sync", "abort",
+        ] {
+            let page = site.exchange(&format!("GET /orders/{order}"), &cookie, "");
+            let refusal = page.split_once("<p class=\"bad\">").map(|(_, rest)| rest);
+            let said = match page.contains(&format!("action=\"/orders/{order}\"")) {
+                true => "a form",
+                false => refusal
+                    .and_then(|rest| rest.split('<').next())
+                    .unwrap_or("nothing"),
+            };
+            writeln!(table, "{role}, {order}: {said}").expect("a String takes it");
+        }
+    }
+    assert_snapshot!(table, @"
+    viewer, stop: This needs the role operator: viewer is viewer.
+    viewer, resume: This needs the role admin: viewer is viewer.
+    viewer, pause: This needs the role operator: viewer is viewer.
+    viewer, rollback: This needs the role admin: viewer is viewer.
+    viewer, unpin: This needs the role admin: viewer is viewer.
+    viewer, heal: This needs the role admin: viewer is viewer.
+    viewer, sync: This needs the role operator: viewer is viewer.
+    viewer, abort: This needs the role operator: viewer is viewer.
+    operator, stop: a form
+    operator, resume: This needs the role admin: operator is operator.
+    operator, pause: a form
+    operator, rollback: This needs the role admin: operator is operator.
+    operator, unpin: This needs the role admin: operator is operator.
+    operator, heal: This needs the role admin: operator is operator.
+    operator, sync: a form
+    operator, abort: a form
+    admin, stop: a form
+    admin, resume: a form
+    admin, pause: a form
+    admin, rollback: a form
+    admin, unpin: a form
+    admin, heal: a form
+    admin, sync: a form
+    admin, abort: a form
+    ");
+}
+
+/// Whoever asks for what isn't there learns why, and still has the way to a stop.
+#[test]
+fn a_way_back_that_there_is_not_is_explained() {
+    let mut site = Site::new(&[]);
+    let headers = site.cookie("admin") + "Accept: text/html\r\n";
+    let ask = |target: &str| site.exchange(&format!("GET /orders/rollback?target={target}"), &headers, "");
+    let beyond = ask("99");
+    assert!(
+        beyond.starts_with("HTTP/1.1 404") && beyond.contains("the history reaches back"),
+        "{beyond}"
+    );
+    let unknown = ask("nothing");
+    assert!(
+        unknown.contains("nothing is not a branch, tag or commit"),
+        "{unknown}"
+    );
+    assert!(!unknown.contains("name=\"reason\""), "{unknown}");
+    for page in [beyond, unknown] {
+        assert!(page.contains("href=\"/orders/stop\""), "{page}");
+    }
+}

@@ -1,0 +1,459 @@
+//! Znodes whose ACL denies treekeeper access: the entire plan is refused, as one transaction and in batches.
+
+use insta::assert_snapshot;
+use treekeeper_testkit::launcher::ZooKeeper;
+use zookeeper_client::{Acl, AuthId, Client, Permission};
+
+use super::scene::Scene;
+use crate::support::other_client::wait;
+use crate::support::proxy::Proxy;
+use crate::support::server::left_to_zookeeper;
+
+/// Small enough that a plan of a few znodes needs batches.
+const BATCHED: &str = "[limits]\ntransaction_operations = 8\n";
+const NAMES: [&str; 8] = ["b", "c", "d", "e", "f", "g", "h", "i"];
+
+/// Ten znodes, all with this number.
+fn tree(number: usize) -> String {
+    let children: String = NAMES
+        .iter()
+        .map(|name| format!("  /{name}\n    n = {number}\n"))
+        .collect();
+    format!("/a\n  n = {number}\n{children}  /z\n    n = {number}\n")
+}
+
+/// A synced cluster whose next commit changes every znode.
+fn waiting() -> Scene {
+    let scene = Scene::synced(&[("a.zk", &tree(1))]);
+    scene.commit("next", &[("a.zk", &tree(2))]);
+    scene
+}
+
+fn set_acl(scene: &Scene, path: &str, acls: &[Acl]) {
+    wait(scene.session.client().set_acl(path, acls, None)).expect("the ACL can be set");
+}
+
+fn world(permission: Permission) -> Acl {
+    Acl::new(permission, AuthId::anyone())
+}
+
+/// Returns everyone's right to read and to change the ACL back.
+fn looking() -> Acl {
+    world(Permission::READ | Permission::ADMIN)
+}
+
+/// Refuses the waiting commit as one transaction and in batches, and returns the output, which is the same.
+fn refused_both_ways(scene: &Scene) -> String {
+    let single = scene.refusal(&["sync"], 1);
+    scene.configure(BATCHED);
+    let batched = scene.refusal(&["sync"], 1);
+    assert_eq!(batched, single);
+    single
+}
+
+#[test]
+fn a_znode_that_may_not_be_written() {
+    let scene = waiting();
+    set_acl(&scene, "/a/e", &[looking()]);
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    set_acl(&scene, "/a/e", &[world(Permission::ALL)]);
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    ~ /a
+    ~ /a/b
+    ~ /a/c
+    ~ /a/d
+    ~ /a/e
+    ~ /a/f
+    ~ /a/g
+    ~ /a/h
+    ~ /a/i
+    ~ /a/z
+    Synced to <next short>: 0 created, 10 changed, 0 deleted in 5 transactions.
+    ");
+}
+
+#[test]
+fn every_denial_is_reported() {
+    let scene = waiting();
+    for path in ["/a/z", "/a/b", "/a"] {
+        set_acl(&scene, path, &[looking()]);
+    }
+    scene.commit(
+        "more",
+        &[(
+            "a.zk",
+            &format!("{}  /new\n", tree(2).replace("  /c\n    n = 2\n", "")),
+        )],
+    );
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <more>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1104]: ZooKeeper denies setting /a, creating in /a, deleting in /a, setting /a/b, setting /a/z; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn an_identity_of_another_machine_or_user_is_not_ours() {
+    let scene = waiting();
+    let elsewhere = |scheme: &str, id: &str| [looking(), Acl::new(Permission::ALL, AuthId::new(scheme, id))];
+    set_acl(&scene, "/a/c", &elsewhere("ip", "10.1.2.3"));
+    set_acl(&scene, "/a/e", &elsewhere("ip", "10.0.0.0/8"));
+    set_acl(
+        &scene,
+        "/a/g",
+        &elsewhere("digest", "jim:8sjKNVBwrJxHXsrsIhcsUqFsYtc="),
+    );
+    set_acl(&scene, "/a/h", &elsewhere("ip", "127.0.0.0/8"));
+    set_acl(&scene, "/a/i", &elsewhere("ip", "127.0.0.1"));
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1104]: ZooKeeper denies setting /a/c, setting /a/e, setting /a/g; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn a_znode_that_may_not_be_read() {
+    let scene = waiting();
+    set_acl(&scene, "/a/e", &[world(Permission::ADMIN)]);
+    let before = scene.session.children("/a");
+    let said = |arguments: &[&str]| {
+        let output = scene.treekeeper.run(arguments).expect(1);
+        scene.words(&output.stderr)
+    };
+    assert_snapshot!(said(&["sync"]), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    error[TK1104]: ZooKeeper denies reading /a/e
+    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    ");
+    scene.configure(BATCHED);
+    said(&["sync"]);
+    assert_snapshot!(said(&["plan"]), @"
+    error[TK1104]: ZooKeeper denies reading /a/e
+    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    ");
+    assert_snapshot!(said(&["tree"]), @"
+    error[TK1104]: the tree is not complete: 1 znode may not be read
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    set_acl(&scene, "/a/e", &[world(Permission::ALL)]);
+    assert_eq!(scene.session.children("/a"), before);
+    assert_eq!(scene.session.text("/a/b"), r#"{"n":1}"#);
+}
+
+#[test]
+fn hosts_that_may_not_be_written() {
+    let scene = waiting();
+    set_acl(&scene, "/hosts", &[looking()]);
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1104]: ZooKeeper denies writing /hosts; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    assert_snapshot!(scene.refusal(&["stop"], 1), @"
+    error[TK1104]: ZooKeeper denies setting the version
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    assert_snapshot!(scene.refusal(&["pause"], 1), @"
+    error[TK1104]: ZooKeeper denies setting the version
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn a_state_that_may_not_be_written() {
+    let scene = waiting();
+    set_acl(&scene, "/treekeeper/state", &[looking()]);
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1104]: ZooKeeper denies writing /treekeeper/state; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn a_lock_that_may_not_be_taken() {
+    let scene = waiting();
+    set_acl(&scene, "/ZktoolsLocks/,hosts", &[looking()]);
+    assert_snapshot!(refused_both_ways(&scene), @r"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn an_edit_that_is_denied() {
+    let scene = waiting();
+    set_acl(&scene, "/a/e", &[looking()]);
+    assert_snapshot!(scene.refusal(&["set", "/a/e", "n=3"], 1), @r"
+    error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    let file = scene.treekeeper.file("f.zk", "/a\n  /e\n    /new\n");
+    assert_snapshot!(scene.refusal(&["import", file.to_str().unwrap()], 1), @r"
+    error[TK1104]: ZooKeeper denies setting /a/e, creating in /a/e; nothing was written
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn a_quota_that_the_server_enforces() {
+    if left_to_zookeeper("a_quota_that_the_server_enforces") {
+        return;
+    }
+    let lines = ["enforceQuota=true".to_owned()];
+    let zookeeper = ZooKeeper::start_with(&lines, &[]);
+    let scene = Scene::on(&zookeeper.address());
+    scene.commit("first", &[("a.zk", "/a\n  /b\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let other_client = &scene.session;
+    other_client.create("/zookeeper/quota/a", b"");
+    other_client.create("/zookeeper/quota/a/zookeeper_stats", b"count=2,bytes=0");
+    let limits = b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
+    other_client.create("/zookeeper/quota/a/zookeeper_limits", limits);
+    scene.commit("next", &[("a.zk", "/a\n  /b\n  /c\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1109]: the server refused to write /a/c: a quota would be exceeded
+    hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
+    ");
+    let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
+    assert_snapshot!(scene.words(&checked.stderr), @"
+    error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
+    hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
+    ");
+}
+
+/// Large plans are checked by the server, part by part; ACLs are read only in parts that it would refuse.
+#[test]
+fn few_of_many_that_may_not_be_written() {
+    const GET_ACL: i32 = 6;
+    let tree = |number: usize| {
+        let nodes = (100..700).map(|node| format!("  /n{node}\n    n = {number}\n"));
+        format!("/a\n  n = {number}\n{}", nodes.collect::<String>())
+    };
+    let scene = Scene::synced(&[("a.zk", &tree(1))]);
+    scene.commit("next", &[("a.zk", &tree(2).replace("  /n650\n    n = 2\n", ""))]);
+    for path in ["/a/n233", "/a/n432", "/a"] {
+        set_acl(&scene, path, &[looking()]);
+    }
+    scene.configure(BATCHED);
+    let proxy = Proxy::start(&scene.connect);
+    let connect = proxy.connect(&scene.connect);
+    let sync = || scene.treekeeper.run(&["sync", "--zookeeper", &connect]);
+    let before = scene.freeze();
+    let said = sync().expect(1).stderr;
+    assert_eq!(scene.freeze(), before, "it wrote, and said:\n{said}");
+    assert!(
+        said.contains(
+            "ZooKeeper denies setting /a, deleting in /a, setting /a/n233, setting /a/n432; nothing"
+        ),
+        "{said}"
+    );
+    for path in ["/a/n233", "/a/n432", "/a"] {
+        set_acl(&scene, path, &[world(Permission::ALL)]);
+    }
+    let asked = proxy.frames(GET_ACL);
+    sync().expect(0);
+    let of_the_root = 1;
+    assert_eq!(
+        proxy.frames(GET_ACL),
+        asked + of_the_root,
+        "the server had judged all of it"
+    );
+    assert_eq!(scene.session.text("/a/n233"), r#"{"n":2}"#);
+    assert!(!scene.session.exists("/a/n650"));
+}
+
+/// Returns a znode's ACL as `scheme:id:PERMISSIONS`, read as `keeper`.
+fn acl(scene: &Scene, path: &str) -> Vec<String> {
+    let connector = Client::connector().with_auth("digest", b"keeper:word");
+    let client = wait(connector.connect(&scene.connect)).expect("the server answers");
+    let (acls, _) = wait(client.get_acl(path)).expect("the ACL can be read");
+    let text = |acl: &Acl| format!("{}:{}:{}", acl.scheme(), acl.id(), acl.permission());
+    acls.iter().map(text).collect()
+}
+
+#[test]
+fn new_znodes_take_the_acl_of_their_parent() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n/o\n")]);
+    let network = Acl::new(Permission::ALL, AuthId::new("ip", "127.0.0.0/8"));
+    set_acl(&scene, "/a/b", &[world(Permission::READ), network]);
+    let secret = scene.treekeeper.file("digest", "keeper:word\n");
+    scene.configure(&format!("[auth]\ndigest = {{ file = '{}' }}\n", secret.display()));
+    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n      /d\n  /e\n/o\n/p\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let closed = ["world:anyone:READ", "ip:127.0.0.0/8:ALL"];
+    assert_eq!(acl(&scene, "/a/b/c"), closed);
+    assert_eq!(acl(&scene, "/a/b/c/d"), closed);
+    for path in ["/a/e", "/p", "/treekeeper/history/0000000002"] {
+        assert_eq!(acl(&scene, path), ["world:anyone:ALL"], "{path}");
+    }
+}
+
+#[test]
+fn a_configured_acl_keeps_no_host_from_reading_the_version() {
+    let scene = Scene::new();
+    let secret = scene.treekeeper.file("digest", "keeper:word\n");
+    let configured = |acl: &str| {
+        let text = format!(
+            "[auth]\nacl = {acl}\ndigest = {{ file = '{}' }}\n",
+            secret.display()
+        );
+        scene.configure(&text);
+    };
+    configured("'creator'");
+    scene.commit("first", &[("a.zk", "/a\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let (a, hosts) = (acl(&scene, "/a"), acl(&scene, "/hosts"));
+    assert!(
+        matches!(&a[..], [one] if one.starts_with("digest:keeper:")),
+        "{a:?}"
+    );
+    // Agents create their znodes there, each with an identity of its own.
+    assert_eq!(hosts, ["world:anyone:ALL"]);
+    configured("['world:anyone:r', 'auth::cdrwa']");
+    scene.commit("second", &[("a.zk", "/a\n  /b\n")]);
+    scene.treekeeper.run(&["sync", "--force"]).expect(0);
+    assert_eq!(acl(&scene, "/a/b"), ["world:anyone:READ", a[0].as_str()]);
+    let refusal = |acl: &str| {
+        configured(acl);
+        let said = scene.treekeeper.run(&["status"]).expect(1).stderr;
+        said.replace(scene.treekeeper.home().to_str().expect("UTF-8"), "HOME")
+    };
+    assert_snapshot!(refusal("'closed'"), @r#"
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:7: this is not what acl takes
+    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    "#);
+    assert_snapshot!(refusal("['ip:10.0.0.0/8:cdrwa', 'world:anyone:r']"), @r#"
+    error[TK1110]: acl in [auth] leaves treekeeper out: it could not change or delete what it creates
+    hint: give its identity cdrwa, such as with "auth::cdrwa" and credentials
+    "#);
+    assert_snapshot!(refusal("['digest:bob:r', 'auth::cdrwa']"), @r#"
+    error[TK1110]: acl in [auth] has "digest:bob:r": the id of digest is USER:HASH, as `getAcl` shows it
+    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    "#);
+    assert_snapshot!(refusal("['world:anyone:x']"), @r#"
+    error[TK1110]: acl in [auth] has "world:anyone:x": permissions are letters of cdrwa
+    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    "#);
+}
+
+/// Whoever reviews a plan learns who will be able to read what is new.
+#[test]
+fn who_can_read_new_znodes_is_reported() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n")]);
+    let secret = scene.treekeeper.file("digest", "keeper:word\n");
+    let text = format!(
+        "[auth]\nacl = 'creator'\ndigest = {{ file = '{}' }}\n",
+        secret.display()
+    );
+    scene.configure(&text);
+    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
+    let planned = scene.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(scene.words(&planned.stderr), @"note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them");
+    let json = scene.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
+    let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);
+    let doctor = scene.treekeeper.run(&["doctor"]).stdout;
+    let line = doctor.lines().find(|line| line.contains("new znodes"));
+    assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below / only treekeeper can read them");
+    assert_snapshot!(scene.words(&scene.treekeeper.run(&["sync"]).expect(0).stderr), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    + /a/b/c
+    + /a/d
+    note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
+    Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction.
+    ");
+}
+
+/// What may not be read is left out and named.
+#[test]
+fn entries_that_may_not_be_read() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    for number in 2..4 {
+        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        scene.treekeeper.run(&["sync"]).expect(0);
+    }
+    scene.session.create("/hosts/web-1", b"{}");
+    let closed = [
+        Acl::new(Permission::READ, AuthId::new("ip", "10.9.8.7")),
+        world(Permission::ADMIN),
+    ];
+    for path in [
+        "/treekeeper/history/0000000002",
+        "/treekeeper/roots",
+        "/hosts/web-1",
+    ] {
+        set_acl(&scene, path, &closed);
+    }
+    let history = scene.treekeeper.run(&["history"]).expect(0).stdout;
+    assert_snapshot!(history.lines().last().expect("a table"), @"(number 2 cannot be read: ZooKeeper denies it)");
+    let status = scene.treekeeper.run(&["status"]).expect(0).stdout;
+    let denied = status.lines().filter(|line| line.starts_with("denied"));
+    assert_snapshot!(denied.collect::<Vec<_>>().join("\n"), @"
+    denied    /treekeeper/roots may not be read
+    denied    /hosts/web-1 may not be read
+    ");
+    for path in ["/treekeeper/roots", "/hosts/web-1"] {
+        set_acl(&scene, path, &[world(Permission::ALL)]);
+    }
+    let back = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).stderr;
+    let warnings = back.lines().filter(|line| line.starts_with("warning"));
+    assert_snapshot!(warnings.collect::<Vec<_>>().join("\n"), @"warning: number 2 of the history cannot be read and is passed over: ZooKeeper denies it");
+}
+
+/// A plan over a snapshot ends as one over the live tree, where that has znodes which may not be read.
+#[test]
+fn a_snapshot_has_what_may_not_be_read_as_unread() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n")]);
+    scene.session.create("/a/private", b"x");
+    set_acl(&scene, "/a/private", &[world(Permission::ADMIN)]);
+    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n")]);
+    let file = scene.treekeeper.home().join("live.json");
+    let file = file.to_str().expect("UTF-8");
+    for (protected, exit) in [("[]", 1), ("['/a/private']", 0)] {
+        scene.configure(&format!("[delete]\nprotect = {protected}\n"));
+        scene.treekeeper.run(&["export", "--snapshot", file]).expect(0);
+        let live = scene.treekeeper.run(&["plan"]).expect(exit);
+        let over = scene.treekeeper.run(&["plan", "--against", file]).expect(exit);
+        assert_eq!(
+            scene.words(&over.stdout),
+            scene.words(&live.stdout),
+            "{protected}"
+        );
+    }
+}

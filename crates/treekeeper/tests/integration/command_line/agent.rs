@@ -1,0 +1,108 @@
+//! `agent`: a version goes live on hosts, and trouble stops it.
+
+use insta::assert_snapshot;
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+
+use super::machine::{host, machine};
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+
+#[test]
+fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let web = machine(
+        &scene,
+        "web-1",
+        "echo \"$TREEKEEPER_VERSION for $TREEKEEPER_HOST\" > deployed; cat >> deployed",
+    );
+    let agent = Foreground::start_with_messages(&web, &["agent"]);
+    let first = scene.session.json("/hosts")["version"].clone();
+    wait("the first version", || host(&scene, "web-1")["version"] == first);
+    let commit = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.said(&["sync"]);
+    wait("the second version", || {
+        host(&scene, "web-1")["version"] == commit.as_str()
+    });
+    let record = host(&scene, "web-1");
+    assert_eq!(
+        (&record["state"], &record["role"]),
+        (&"done".into(), &"web".into())
+    );
+    let deployed = std::fs::read_to_string(web.home().join("run/deployed")).expect("it was deployed");
+    let (line, assignment) = deployed.split_once('\n').expect("two lines");
+    assert_eq!(line, format!("{commit} for web-1"));
+    let assignment: Value = serde_json::from_str(assignment).expect("JSON");
+    assert_eq!(
+        (&assignment["version"], &assignment["previous"]),
+        (&commit.as_str().into(), &first)
+    );
+
+    let second = machine(&scene, "web-1", "true");
+    std::fs::remove_dir_all(second.home().join("run")).ok();
+    std::os::unix::fs::symlink(web.home().join("run"), second.home().join("run")).expect("a link");
+    let refused = second.run(&["agent"]).expect(6);
+    assert!(
+        refused
+            .stderr
+            .starts_with("error: another agent is running (pid "),
+        "{}",
+        refused.stderr
+    );
+
+    assert_eq!(web.run(&["monitor"]).expect(0).stdout, format!("{commit}\n"));
+    agent.signal("-TERM");
+    assert_eq!(agent.finish().0, 0);
+    wait("the host to be gone", || host(&scene, "web-1") == Value::Null);
+    // What runs is known after a restart.
+    std::fs::remove_file(web.home().join("run/deployed")).expect("it is there");
+    let held = web.run(&["agent", "--once"]).expect(0);
+    assert_snapshot!(held.stderr, @"");
+    assert!(!web.home().join("run/deployed").exists());
+}
+
+#[test]
+fn a_version_that_fails_on_one_host_stops_all() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let web = machine(
+        &scene,
+        "web-1",
+        "echo no room left, password=canary-7 >&2; exit 3",
+    );
+    let mut agent = Foreground::start_with_messages(&web, &["agent"]);
+    wait("the stop", || {
+        scene.session.json("/hosts")["version"] == Value::Null
+    });
+    let record = host(&scene, "web-1");
+    assert_eq!(record["error"], "/bin/sh ended with exit code 3");
+    assert_eq!(record["error_tail"], "no room left, password=•••");
+    assert_eq!(record["version"], Value::Null);
+    assert_snapshot!(scene.words(&agent.messages_until_ended("-TERM").replace(&web.home().display().to_string(), "HOME")), @"
+    deploying <first short>
+    warning: <first short> could not be deployed: /bin/sh ended with exit code 3: no room left, password=•••
+    the whole output is in HOME/run/output.log
+    warning: ALL STOP is raised: no other host deploys it
+    ");
+    assert_eq!(web.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
+    let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(5);
+    assert!(status.stdout.contains("ALL STOP"), "{}", status.stdout);
+}
+
+#[test]
+fn once_fails_if_the_version_could_not_be_deployed() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&scene, "web-1", "exit 3");
+    let failed = web.run(&["agent", "--once"]).expect(1);
+    let expected = "error: the version could not be deployed\n";
+    assert!(failed.stderr.ends_with(expected), "{}", failed.stderr);
+    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+}
+
+#[test]
+fn nothing_is_deployed_under_a_pause() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.said(&["pause"]);
+    let web = machine(&scene, "web-1", "touch deployed");
+    web.run(&["agent", "--once"]).expect(0);
+    assert!(!web.home().join("run/deployed").exists());
+}

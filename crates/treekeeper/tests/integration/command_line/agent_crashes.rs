@@ -1,0 +1,365 @@
+//! `agent`: failures that pass, agents that are killed, and two of one name.
+
+// A broken case must end the test, in helpers as well.
+#![allow(clippy::unwrap_used)]
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::os::unix::net::UnixDatagram;
+use std::time::Duration;
+
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+use zookeeper_client::{Client, Error, SessionId, SessionInfo};
+
+use super::machine::{configured, home, host, machine, text};
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+use crate::support::other_client;
+use crate::support::treekeeper::Treekeeper;
+
+/// Returns the session that has the host's node.
+pub fn owner(scene: &Scene, name: &str) -> i64 {
+    let node = scene.session.try_get(&format!("/hosts/{name}"));
+    node.map_or(0, |(_, stat)| stat.ephemeral_owner)
+}
+
+#[test]
+fn a_failed_deploy_is_tried_again() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let script = "echo try >> HOME/tries; test $(wc -l < HOME/tries) = 3";
+    let keys = format!("deploy = ['/bin/sh', '-c', '{script}']\nretry_pause = '1ms'\nretries = ");
+    let web = configured(&scene, "web-1", &format!("{keys}2"));
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(text(&web, "tries"), "try\n".repeat(3));
+    let other = configured(&scene, "web-2", &format!("{keys}1"));
+    other.run(&["agent", "--once"]).expect(1);
+    assert_eq!(text(&other, "tries"), "try\n".repeat(2));
+    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+}
+
+#[test]
+fn an_agent_that_was_killed_goes_on_where_it_was() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let script = "test -e ../go && exit; echo $$ > process; sleep 20";
+    let web = machine(&scene, "web-1", script);
+    let killed = Foreground::start(&web, &["agent"]);
+    wait("the deploy", || !text(&web, "run/process").is_empty());
+    let session = owner(&scene, "web-1");
+    killed.signal("-KILL");
+    killed.finish();
+    web.file("go", "");
+    let mut agent = Foreground::start_with_messages(&web, &["agent"]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    wait("the version", || host(&scene, "web-1")["version"] == version);
+    assert_eq!(owner(&scene, "web-1"), session);
+    let stat = format!("/proc/{}/stat", text(&web, "run/process").trim());
+    let stat = std::fs::read_to_string(stat);
+    let is_there = stat.is_ok();
+    // Nobody may have asked yet how it ended.
+    assert!(
+        stat.is_ok_and(|stat| stat.contains(") Z ")) || !is_there,
+        "the old deploy still runs"
+    );
+    let said = scene.words(&agent.messages_until_ended("-TERM"));
+    insta::assert_snapshot!(said, @"
+    the agent before this one was killed: its session continues
+    warning: the agent before this one was killed: what it ran is ended
+    deploying <first short> again: that was interrupted
+    deployed <first short>
+    ");
+}
+
+/// Notes what begins and ends, and whether another deploy runs.
+const WATCHED: &str = "exec 9> ../busy; flock -n 9 || echo $TREEKEEPER_VERSION >> ../overlaps; sleep 0.05; \
+                       echo $TREEKEEPER_VERSION >> ../deployed";
+
+#[test]
+fn an_agent_killed_at_any_step_loses_no_version_and_never_deploys_twice_at_a_time() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&scene, "web-1", WATCHED);
+    let deployed = |version: &Value| {
+        let (deployed, version) = (text(&web, "deployed"), version.to_string());
+        version == "null" || deployed.lines().any(|line| line == version)
+    };
+    for step in 0..15 {
+        scene
+            .session
+            .set("/hosts", format!("{{\"version\":{step}}}").as_bytes());
+        let agent = Foreground::start(&web, &["agent"]);
+        // Nothing is waited for: it is killed a little later in its work each time.
+        std::thread::sleep(Duration::from_millis(step * 10));
+        agent.signal("-KILL");
+        agent.finish();
+        let reported = &host(&scene, "web-1")["version"];
+        assert!(deployed(reported), "{reported} was never deployed");
+    }
+    web.run(&["agent", "--once"]).expect(0);
+    assert!(deployed(&14.into()));
+    assert_eq!(text(&web, "run/host_version"), "14\n");
+    assert_eq!(text(&web, "overlaps"), "");
+}
+
+/// Ends the agent's session at the servers, by its own key.
+pub fn expire(scene: &Scene, web: &Treekeeper) {
+    let kept: Value = serde_json::from_str(&text(web, "run/session")).unwrap();
+    let digits = kept["key"]["password"].as_str().unwrap().as_bytes().chunks(2);
+    let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
+    let password: Vec<u8> = digits.map(byte).collect();
+    let id = SessionId(kept["key"]["id"].as_i64().unwrap());
+    // A client that is dropped closes the session, unless the agent has connected again and taken it back: it is over
+    // once the server says so.
+    wait("the session to be closed", || {
+        let info = SessionInfo::from_parts(id, password.clone());
+        let connector = Client::connector().with_session(info);
+        let connected = other_client::wait(connector.connect(&scene.connect));
+        matches!(connected, Err(Error::SessionExpired))
+    });
+}
+
+#[test]
+fn a_session_that_ends_during_a_deploy_loses_nothing() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.session.set("/hosts", br#"{"version":0}"#);
+    let script = "echo $TREEKEEPER_VERSION >> ../begun; test $TREEKEEPER_VERSION = 0 && exit; until test -e ../go; do sleep 0.05; done; test $TREEKEEPER_VERSION != 2";
+    let web = machine(&scene, "web-1", script);
+    let agent = Foreground::start(&web, &["agent"]);
+    wait("the first version", || host(&scene, "web-1")["version"] == 0);
+    for version in [1, 2] {
+        scene
+            .session
+            .set("/hosts", format!("{{\"version\":{version}}}").as_bytes());
+        wait("the deploy", || {
+            text(&web, "begun").ends_with(&format!("{version}\n"))
+        });
+        let session = owner(&scene, "web-1");
+        expire(&scene, &web);
+        wait("the end of the session", || owner(&scene, "web-1") != session);
+        web.file("go", "");
+        wait("the report", || {
+            host(&scene, "web-1")["version"] == 1 && host(&scene, "web-1")["state"] != "deploying"
+        });
+        std::fs::remove_file(web.home().join("go")).unwrap();
+    }
+    // The second one has failed: that is said on the next session, and stops all.
+    wait("the stop", || {
+        scene.session.json("/hosts")["version"] == Value::Null
+    });
+    assert_eq!(host(&scene, "web-1")["state"], "error");
+    let begun = text(&web, "begun");
+    assert_eq!(
+        begun.lines().filter(|line| *line == "1" || *line == "2").count(),
+        2,
+        "{begun}"
+    );
+    drop(agent);
+}
+
+#[test]
+fn an_agent_of_the_same_name_waits_for_a_deploy_whose_session_has_ended() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let place = scene.treekeeper.home().display().to_string();
+    // It fails unless it is alone.
+    let script =
+        format!("mkdir {place}/busy && until test -e {place}/go; do sleep 0.05; done; rmdir {place}/busy");
+    let keys = format!("session_timeout = '2s'\ndeploy = ['/bin/sh', '-c', '{script}']");
+    let machines = [0, 1].map(|_| configured(&scene, "web-1", &keys));
+    let first = Foreground::start(&machines[0], &["agent"]);
+    wait("the deploy", || scene.treekeeper.home().join("busy").exists());
+    expire(&scene, &machines[0]);
+    wait("the end of the session", || owner(&scene, "web-1") == 0);
+    let second = Foreground::start(&machines[1], &["agent"]);
+    wait("the other to wait", || {
+        host(&scene, "web-1")["state"] == "waiting"
+    });
+    scene.treekeeper.file("go", "");
+    let version = scene.session.json("/hosts")["version"].clone();
+    wait("the version", || host(&scene, "web-1")["version"] == version);
+    assert_eq!(scene.session.json("/hosts")["version"], version, "nothing failed");
+    drop((first, second));
+}
+
+#[test]
+fn a_host_that_goes_back_after_half_of_a_deploy_deploys_the_old_version_again() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let old = scene.session.json("/hosts")["version"].clone();
+    let script = "echo $TREEKEEPER_VERSION > ../installed; test $TREEKEEPER_VERSION != new";
+    let web = machine(&scene, "web-1", script);
+    web.run(&["agent", "--once"]).expect(0);
+    scene.session.set("/hosts", br#"{"version":"new"}"#);
+    web.run(&["agent", "--once"]).expect(1);
+    assert_eq!(text(&web, "installed"), "new\n");
+    scene
+        .session
+        .set("/hosts", format!("{{\"version\":{old}}}").as_bytes());
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(text(&web, "installed").trim(), old.as_str().unwrap());
+    std::fs::remove_file(web.home().join("installed")).unwrap();
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(text(&web, "installed"), "", "once is enough");
+}
+
+#[test]
+fn a_run_directory_that_can_not_be_written_fails_the_deploy() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&scene, "web-1", "touch ../deployed");
+    // Like a full disk: no file can take this place.
+    std::fs::create_dir_all(web.home().join("run/host_version/full")).unwrap();
+    let failed = web.run(&["agent", "--once"]).expect(1);
+    assert!(
+        failed.stderr.contains("could not be deployed: cannot write "),
+        "{}",
+        failed.stderr
+    );
+    assert!(text(&web, "run/status").ends_with(" error"));
+    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+}
+
+#[test]
+fn a_host_that_was_registered_by_hand_keeps_its_version() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    let node = serde_json::json!({"name": "by hand", "version": version});
+    scene.session.create("/hosts/web-1", node.to_string().as_bytes());
+    let web = machine(&scene, "web-1", "touch deployed");
+    let agent = Foreground::start(&web, &["agent"]);
+    wait("the agent", || owner(&scene, "web-1") != 0);
+    wait("its version", || host(&scene, "web-1")["version"] == version);
+    agent.signal("-TERM");
+    assert_eq!(agent.finish().0, 0);
+    assert!(!web.home().join("run/deployed").exists());
+}
+
+#[test]
+fn a_node_that_is_lost_is_made_again_and_another_agents_is_left() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&scene, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
+    let first = Foreground::start(&web, &["agent"]);
+    wait("the agent", || owner(&scene, "web-1") != 0);
+    let session = owner(&scene, "web-1");
+    let other = configured(&scene, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
+    let refused = other.run(&["agent", "--once"]).expect(6);
+    let last = refused.stderr.lines().next_back().unwrap_or_default();
+    assert_eq!(last, "error: another agent is running: it holds /hosts/web-1");
+    assert_eq!(owner(&scene, "web-1"), session);
+    // Deleted by hand, it is there again with the next deploy at the latest.
+    scene.session.delete("/hosts/web-1");
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.said(&["sync"]);
+    wait("the node", || owner(&scene, "web-1") == session);
+    drop(first);
+}
+
+#[test]
+fn hosts_with_one_lock_deploy_one_at_a_time() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let place = scene.treekeeper.home().display().to_string();
+    let script = format!("mkdir {place}/busy && sleep 0.2 && rmdir {place}/busy");
+    let keys = format!("lock = '/shop'\ndeploy = ['/bin/sh', '-c', '{script}']");
+    let hosts = ["web-1", "web-2", "web-3"];
+    let machines = hosts.map(|name| configured(&scene, name, &keys));
+    let running: Vec<_> = machines
+        .iter()
+        .map(|web| web.start(&["agent", "--once"]))
+        .collect();
+    for machine in running {
+        machine.finish().expect(0);
+    }
+    assert_eq!(scene.session.children("/agent-locks/,shop"), Vec::<String>::new());
+}
+
+#[test]
+fn a_role_that_is_controlled_goes_host_by_host_and_stops_at_a_failure() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.session.create("/role-locks", b"");
+    scene.session.create("/role-locks/web", b"");
+    machine(&scene, "web-1", "true")
+        .run(&["agent", "--once"])
+        .expect(0);
+    assert_eq!(scene.session.children("/role-locks/web"), Vec::<String>::new());
+    let failing = machine(&scene, "web-2", "test -e ../go");
+    failing.run(&["agent", "--once"]).expect(1);
+    assert_eq!(scene.session.children("/role-locks/web"), ["lr-0000000001"]);
+    let data = scene.session.json("/role-locks/web/lr-0000000001");
+    assert_eq!(data["requestor"], "web-2");
+    scene.said(&["resume"]);
+    let last = machine(&scene, "web-3", "true");
+    let waiting = last.start(&["agent", "--once"]);
+    wait("its turn", || {
+        scene.session.children("/role-locks/web").len() == 2
+    });
+    assert!(waiting.is_running());
+    failing.file("go", "");
+    failing.run(&["agent", "--once"]).expect(0);
+    waiting.finish().expect(0);
+    assert_eq!(scene.session.children("/role-locks/web"), Vec::<String>::new());
+}
+
+#[test]
+fn prometheus_gets_the_number_of_deploys() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&scene, "web-1", "deploy = ['true']\nmetrics = '127.0.0.1:0'");
+    let mut agent = Foreground::start_with_messages(&web, &["agent"]);
+    let line = agent.line_with("metrics are at");
+    let address = line
+        .split("http://")
+        .nth(1)
+        .unwrap()
+        .trim_end_matches("/metrics")
+        .to_owned();
+    agent.line_with("deployed");
+    let get = |path: &str| {
+        let mut stream = TcpStream::connect(&address).unwrap();
+        write!(stream, "GET {path} HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        answer
+    };
+    let metrics = get("/metrics");
+    assert!(
+        metrics.contains("\ntreekeeper_agent_deploys_total{outcome=\"done\"} 1\n"),
+        "{metrics}"
+    );
+    assert!(get("/").starts_with("HTTP/1.1 404"));
+}
+
+#[test]
+fn systemd_shows_how_far_the_agent_is() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&scene, "web-1", "true");
+    let socket = web.home().join("notify");
+    let heard = UnixDatagram::bind(&socket).unwrap();
+    let web = web.with_environment("NOTIFY_SOCKET", &socket.display().to_string());
+    web.run(&["agent", "--once"]).expect(0);
+    heard.set_nonblocking(true).unwrap();
+    let mut words = String::new();
+    let mut message = [0; 200];
+    while let Ok(length) = heard.recv(&mut message) {
+        words = words + String::from_utf8_lossy(&message[..length]).trim_end() + "\n";
+    }
+    insta::assert_snapshot!(scene.words(&words), @"
+    READY=1
+    STATUS=deploying <first short>
+    STATUS=runs <first short>
+    STOPPING=1
+    ");
+}
+
+#[test]
+fn a_monitor_needs_no_deploy_command_and_reads_the_originals_configuration() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let bare = configured(&scene, "web-1", "");
+    assert_eq!(bare.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
+    let web = configured(&scene, "other", "deploy = ['true']");
+    let place = home(&web);
+    let after = "echo after >> after";
+    let ini = format!("[zkdeployment]\nhost-id: web-7\nrun-directory: {place}/old\nafter: {after}\n");
+    let ini = web.file("agent.cfg", ini).display().to_string();
+    let agent = Foreground::start(&web, &["agent", "--zkdeployment", &ini]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    wait("the deploy", || host(&scene, "web-7")["version"] == version);
+    let said = web.run(&["monitor", "--zkdeployment", &ini]).expect(0).stdout;
+    assert_eq!(said.trim(), version.as_str().unwrap());
+    assert_eq!(text(&web, "old/after"), "after\n");
+    drop(agent);
+}

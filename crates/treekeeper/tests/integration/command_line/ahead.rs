@@ -1,0 +1,27 @@
+//! How far the branch is ahead of the deployed commit.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+#[test]
+fn status_says_how_far_the_branch_is_ahead() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let branch = |arguments: &[&str]| {
+        let text = scene.printed(&[&["status"], arguments].concat());
+        let line = text
+            .lines()
+            .find(|line| line.starts_with("branch"))
+            .unwrap_or_default();
+        line.split(" as of ").next().unwrap_or_default().to_owned()
+    };
+    assert_snapshot!(branch(&[]), @"branch    is deployed,");
+    scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
+    scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_snapshot!(branch(&[]), @"branch    is deployed,");
+    assert_snapshot!(branch(&["--fetch"]), @"branch    2 commits ahead, at <third short>,");
+    assert_snapshot!(branch(&[]), @"branch    2 commits ahead, at <third short>,");
+    scene.treekeeper.run(&["status", "--exit-code"]).expect(2);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    scene.treekeeper.run(&["status", "--exit-code"]).expect(0);
+}

@@ -1,0 +1,145 @@
+//! What is valid but most likely not meant: warnings of `validate`; and what git leaves in place of a tree file.
+
+// A broken case must end the test, in helpers as well.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+use crate::support::treekeeper::Treekeeper;
+
+/// Returns a home with these files in `trees`.
+fn trees(files: &[(&str, &str)]) -> Treekeeper {
+    let treekeeper = Treekeeper::offline();
+    fs::create_dir(treekeeper.home().join("trees")).unwrap();
+    for (name, text) in files {
+        treekeeper.file(&format!("trees/{name}"), text);
+    }
+    treekeeper
+}
+
+#[test]
+fn warnings_are_shown_and_the_files_are_valid() {
+    let treekeeper = trees(&[(
+        "a.zk",
+        "/logs\n  /region='eu'\n  window = 9-17\n  main -> /archive\n",
+    )]);
+    let output = treekeeper.run(&["validate", "trees"]).expect(0);
+    assert_snapshot!(output.stderr, @"
+    warning[TK0501]: this is a property called /region, not a znode
+     --> trees/a.zk:2:3
+      |
+    2 |   /region='eu'
+      |   ^^^^^^^
+      = help: a znode with =, -> or => in its name is written `/ 'name'`; if a property is meant, leave out the slash
+
+    warning[TK0502]: this is computed, and becomes a number
+     --> trees/a.zk:3:12
+      |
+    3 |   window = 9-17
+      |            ^^^^
+      = help: put quotes around a date, an address or a range; if a number is meant, put blanks around the operators
+
+    warning[TK0503]: this link leads nowhere: no tree file defines /archive
+     --> trees/a.zk:4:3
+      |
+    4 |   main -> /archive
+      |   ^^^^^^^^^^^^^^^^
+      = help: correct the path, or define the znode; if it only exists live, all is right
+    ");
+    assert_snapshot!(output.stdout, @"Valid: 1 file, 1 znode; 3 warnings.");
+    let reported = treekeeper.stdout(&["validate", "--json", "trees"]);
+    let reported: serde_json::Value = serde_json::from_str(&reported).unwrap();
+    let codes: Vec<_> = reported["warnings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|warning| &warning["code"])
+        .collect();
+    assert_eq!(codes, ["TK0501", "TK0502", "TK0503"]);
+    assert_eq!(reported["diagnostics"].as_array().unwrap().len(), 0);
+}
+
+#[test]
+fn a_directory_without_tree_files_is_an_error() {
+    let treekeeper = trees(&[("readme.md", "not a tree file")]);
+    let said = |treekeeper: &Treekeeper| treekeeper.run(&["validate", "trees"]).expect(1).stderr;
+    assert_snapshot!(said(&treekeeper), @"
+    error[TK1210]: there is no tree file in trees
+    hint: name the directory that holds them; their names end in .zk or .zkx, in lower case
+    ");
+    treekeeper.file("trees/Overlay.ZKX", "/a\n");
+    assert_snapshot!(said(&treekeeper), @"
+    error[TK1210]: there is no tree file in trees: Overlay.ZKX is not read
+    hint: name the directory that holds them; their names end in .zk or .zkx, in lower case
+    ");
+    treekeeper.file("trees/a.zk", "/a\n");
+    let output = treekeeper.run(&["validate", "trees"]).expect(0);
+    assert_snapshot!(output.stderr, @"warning: trees/Overlay.ZKX is not read: tree files end in .zk or .zkx, in lower case");
+}
+
+#[test]
+fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
+    let scene = Scene::new();
+    scene.commit("empty", &[("A.Zk", "/a\n"), ("readme", "")]);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <empty>
+    INFO ZK Version: initial
+    error[TK1210]: there is no tree file in commit <empty short>: A.Zk is not read
+    hint: name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case
+    ");
+    assert_snapshot!(scene.refusal(&["plan"], 1), @"
+    error[TK1210]: there is no tree file in commit <empty short>: A.Zk is not read
+    hint: name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case
+    ");
+    // Where an earlier commit had some, their znodes become orphans, as ever.
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.commit("empty", &[("readme", "")]);
+    let output = scene.treekeeper.run(&["sync"]).expect(0);
+    assert!(output.stderr.contains("/a"), "{}", output.stderr);
+}
+
+#[test]
+fn what_git_left_in_place_of_a_file_is_one_error() {
+    let treekeeper = trees(&[(
+        "big.zk",
+        "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 9\n",
+    )]);
+    assert_snapshot!(treekeeper.run(&["validate", "trees/big.zk"]).expect(1).stderr, @"
+    error[TK0116]: this is a pointer of Git LFS, not the tree file itself
+     --> trees/big.zk:1:1
+      |
+    1 | version https://git-lfs.github.com/spec/v1
+      | ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
+      = help: commit the text itself: take *.zk and *.zkx out of .gitattributes, and add the files again
+
+    error: the tree files have 1 error
+    ");
+    let sides = "/b\n  n = 1\n<<<<<<< HEAD\n  /c\n||||||| 1a2b3c4\n=======\n  /c\n    x = 1\n  n = 2\n>>>>>>> topic\n  ?\n";
+    treekeeper.file("trees/b.zk", sides);
+    assert_snapshot!(treekeeper.run(&["validate", "trees/b.zk"]).expect(1).stderr, @"
+    error[TK0117]: a merge conflict was committed unresolved; nothing below this line was read
+     --> trees/b.zk:3:1
+      |
+    3 | <<<<<<< HEAD
+      | ^^^^^^^^^^^^
+      = help: keep what is right of both sides, and remove the lines of <<<<<<<, ======= and >>>>>>>
+
+    error: the tree files have 1 error
+    ");
+    // Someone removed only the first of the marks.
+    treekeeper.file("trees/b.zk", "/b\n  n = 1\n=======\n  n = 2\n>>>>>>> topic\n");
+    let said = treekeeper.run(&["validate", "trees/b.zk"]).expect(1).stderr;
+    assert_eq!(said.matches("error[").count(), 1, "{said}");
+}
+
+#[test]
+fn resolve_names_what_is_missing() {
+    let scene = Scene::new();
+    scene.session.create("/a", br#"{"l ->":"/b/c"}"#);
+    scene.session.create("/b", b"");
+    assert_snapshot!(scene.refusal(&["resolve", "/a/l"], 1), @"error[TK1118]: there is no znode /a/l: it links to /b/c, which does not exist");
+    assert_snapshot!(scene.refusal(&["resolve", "/b/x/y"], 1), @"error[TK1106]: there is no znode /b/x/y: /b/x does not exist");
+}

@@ -1,0 +1,306 @@
+//! `diff`: what others have changed, in the same text and with the same numbers as `plan` and `status`.
+
+use insta::assert_snapshot;
+use serde_json::{Value, json};
+
+use super::scene::Scene;
+
+const FILES: &[(&str, &str)] = &[
+    (
+        "a.zk",
+        "/a\n  n = 1\n  password = 'canary-hunter2'\n  /b\n    m = 1\n  /c\n",
+    ),
+    ("z.zk", "/z\n"),
+];
+
+/// A cluster in which another client has changed `/a`, removed `/a/b` and added `/z/extra`.
+fn drifted() -> Scene {
+    let scene = Scene::synced(FILES);
+    scene.session.set("/a", br#"{"n":2,"password":"canary-changed"}"#);
+    scene.session.delete("/a/b");
+    scene.session.create("/z/extra", b"{}");
+    scene
+}
+
+/// Replaces times, transactions and hashes, whose key differs in every run, by words.
+fn scrubbed(text: &str) -> String {
+    let line = |line: &str| match line.split_once("  (written ") {
+        Some((before, _)) => format!("{before}  (written WHEN)\n"),
+        None => format!("{}\n", without_hashes(line)),
+    };
+    text.lines().map(line).collect()
+}
+
+fn without_hashes(line: &str) -> String {
+    match line.split_once("••• (changed, ") {
+        Some((before, _)) => format!("{before}••• (changed, HASHES)"),
+        None => line.to_owned(),
+    }
+}
+
+#[test]
+fn a_diff_shows_what_others_changed_and_when() {
+    let scene = drifted();
+    let output = scene.treekeeper.run(&["diff"]).expect(0);
+    assert_snapshot!(scrubbed(&scene.words(&output.stdout)), @"
+    Drift since the last sync:
+    ~ /a  (written WHEN)
+        ~ n = 2 -> 1
+        ~ password = ••• (changed, HASHES)
+    + /a/b
+        + m = 1
+    - /z/extra  (written WHEN)
+    Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    ");
+    assert_snapshot!(scene.words(&output.stderr), @"hint: this is what makes the live tree as <first short> has it; `treekeeper sync --repair --revision <first short>` does it");
+    let (_, stat) = scene.session.try_get("/a").expect("/a is there");
+    assert!(
+        output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
+        "{}",
+        output.stdout
+    );
+    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["diff", "--json"])).expect("JSON");
+    assert_eq!(reported["plan"]["changes"][1]["mzxid"], json!(stat.mzxid));
+    assert_eq!(reported["plan"]["changes"][1]["mtime"], json!(stat.mtime));
+    assert_eq!(
+        reported["plan"]["changes"][0].get("mtime"),
+        None,
+        "what is missing was last at nothing"
+    );
+}
+
+#[test]
+fn plan_diff_status_and_dry_run_say_the_same() {
+    let scene = drifted();
+    let plain = |text: String| {
+        text.lines()
+            .map(|line| without_hashes(line.split("  (written").next().unwrap_or_default()) + "\n")
+            .collect::<String>()
+    };
+    let diff = plain(scene.printed(&["diff"]));
+    assert_eq!(diff, plain(scene.printed(&["plan"])));
+    assert_eq!(diff, plain(scene.printed(&["sync", "--dry-run", "--repair"])));
+    let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).expect("JSON");
+    assert_eq!(
+        status["drift"],
+        json!({"changed": 1, "missing": 1, "extra": 1, "created": 1, "deleted": 1})
+    );
+    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are as the files say.");
+    let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).expect("JSON");
+    assert_eq!(
+        status["drift"],
+        json!({"changed": 0, "missing": 0, "extra": 0, "created": 0, "deleted": 0})
+    );
+}
+
+#[test]
+fn a_diff_is_held_against_what_is_deployed_and_not_against_what_is_new() {
+    let scene = Scene::synced(FILES);
+    scene.commit("second", &[("a.zk", "/a\n  n = 7\n")]);
+    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are as the files say.");
+    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    scene.treekeeper.run(&["plan", "--exit-code"]).expect(2);
+}
+
+#[test]
+fn a_diff_of_a_part() {
+    let scene = drifted();
+    scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+    scene.treekeeper.run(&["diff", "/a/c", "--exit-code"]).expect(0);
+    assert_snapshot!(scene.printed(&["diff", "/a/c"]), @"Nothing to change: 1 znode is as the files say.");
+    let shown = |path: &str| scrubbed(&scene.printed(&["diff", path]));
+    assert_snapshot!(shown("/a/b"), @"
+    Drift since the last sync:
+    + /a/b
+        + m = 1
+    Plan: 1 to create, 0 to change, 0 to delete (1 transaction, N bytes).
+    ");
+    assert_snapshot!(shown("/z"), @"
+    Drift since the last sync:
+    - /z/extra  (written WHEN)
+    Plan: 0 to create, 0 to change, 1 to delete (1 transaction, N bytes).
+    ");
+    assert_snapshot!(shown("/z/extra"), @"
+    Drift since the last sync:
+    - /z/extra  (written WHEN)
+    Plan: 0 to create, 0 to change, 1 to delete (1 transaction, N bytes).
+    ");
+    scene.session.create("/free", b"{}");
+    assert_snapshot!(scene.refusal(&["diff", "/free"], 1), @r"
+    error[TK1127]: /free is not managed: no file of <first short> defines it, and nothing would delete it
+    hint: `treekeeper diff` without a path shows the drift of all that is managed
+    ");
+}
+
+#[test]
+fn a_diff_needs_something_to_be_held_against() {
+    let scene = Scene::new();
+    scene.commit("first", FILES);
+    assert_snapshot!(scene.refusal(&["diff"], 1), @r"
+    error[TK1127]: there is no commit to hold the live tree against: no commit is deployed
+    hint: `treekeeper plan` shows what a sync would do
+    ");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let mut state = scene.session.json("/treekeeper/state");
+    state["phase"] = json!("applying");
+    scene
+        .session
+        .set("/treekeeper/state", state.to_string().as_bytes());
+    assert_snapshot!(scene.refusal(&["diff"], 1), @r"
+    error[TK1127]: there is no commit to hold the live tree against: a sync is incomplete
+    hint: `treekeeper plan` shows what a sync would do
+    ");
+}
+
+#[test]
+fn a_diff_that_fails_says_so_in_every_format() {
+    let scene = Scene::synced(FILES);
+    let mut state = scene.session.json("/treekeeper/state");
+    state["commit"] = json!("1".repeat(40));
+    scene
+        .session
+        .set("/treekeeper/state", state.to_string().as_bytes());
+    let hosts = json!({"version": "1".repeat(40)});
+    scene.session.set("/hosts", hosts.to_string().as_bytes());
+    let failed = |arguments: &[&str]| scene.treekeeper.run(arguments).expect(1);
+    let text = failed(&["diff"]);
+    assert_eq!(text.stdout, "");
+    let reported: Value = serde_json::from_str(&failed(&["diff", "--json"]).stdout).expect("JSON");
+    assert_eq!(reported["outcome"], json!("failed"));
+    let comment = failed(&["diff", "--format", "markdown"]);
+    assert_snapshot!(comment.stdout, @r"
+    **There is no plan.**
+
+    `TK1205` `1111111111111111111111111111111111111111 is not a branch, tag or commit of the repository`
+
+    Hint: `list what there is: git ls-remote URL`
+    ");
+    assert_eq!(comment.stderr, text.stderr);
+}
+
+#[test]
+fn an_equal_version_is_not_compared_and_says_so() {
+    let scene = drifted();
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    ");
+    assert_snapshot!(scene.said(&["sync", "--dry-run"]), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    ");
+    assert_eq!(scene.said(&["sync", "--quiet"]), "");
+    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
+    assert_eq!(reported["outcome"], json!("same-version"));
+    let output = scene.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(scene.words(&output.stderr), @"hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does");
+    scene.configure("repair = true\n");
+    assert_eq!(scene.said(&["plan"]), "", "now a sync does repair it");
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    INFO Importing a.zk
+    INFO Importing z.zk
+    ~ /a
+    + /a/b
+    - /z/extra
+    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
+    ");
+    assert_eq!(scene.session.json("/a")["n"], json!(1));
+}
+
+#[test]
+fn a_plan_separates_drift_from_the_changes_of_the_commit() {
+    let scene = drifted();
+    scene.commit(
+        "second",
+        &[
+            (
+                "a.zk",
+                "/a\n  n = 1\n  password = 'canary-first'\n  /b\n    m = 1\n  /c\n    new = 'yes'\n",
+            ),
+            ("z.zk", "/z\n"),
+        ],
+    );
+    assert_snapshot!(scrubbed(&scene.printed(&["plan"])), @"
+    Changes of this commit:
+    ~ /a
+        ~ password = ••• (changed, HASHES)
+    ~ /a/c
+        + new = 'yes'
+    Drift since the last sync:
+    ~ /a
+        ~ n = 2 -> 1
+    + /a/b
+        + m = 1
+    - /z/extra
+    Plan: 1 to create, 2 to change, 1 to delete (1 transaction, N bytes).
+    ");
+    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
+    let changes = reported["plan"]["changes"].as_array().expect("a list");
+    let origins: Vec<_> = changes
+        .iter()
+        .map(|change| (&change["path"], &change["origin"]))
+        .collect();
+    assert!(
+        origins.contains(&(&json!("/a/c"), &json!("commit"))),
+        "{origins:?}"
+    );
+    assert!(
+        origins.contains(&(&json!("/z/extra"), &json!("drift"))),
+        "{origins:?}"
+    );
+}
+
+#[test]
+fn status_has_an_exit_code_for_monitoring() {
+    let scene = Scene::synced(FILES);
+    let exits_with = |status| {
+        let output = scene.treekeeper.run(&["status", "--exit-code"]).expect(status);
+        scene.treekeeper.run(&["status"]).expect(0);
+        output
+    };
+    exits_with(0);
+    scene.session.set("/a/c", br#"{"by":"hand"}"#);
+    exits_with(2);
+    scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
+    exits_with(4);
+    scene.treekeeper.run(&["stop"]).expect(0);
+    exits_with(5);
+}
+
+#[test]
+fn an_edit_of_what_a_commit_manages_is_called_drift() {
+    let scene = Scene::synced(FILES);
+    scene.session.create("/free", b"{}");
+    assert_snapshot!(scene.said(&["set", "/a/c", "x=1"]), @"
+    note: /a is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Done: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+    assert_snapshot!(scene.said(&["set", "/free", "x=1"]), @"Done: 0 created, 1 changed, 0 deleted in 1 transaction.");
+    let unchanged = scene.said(&["set", "/a/c", "x=1"]);
+    assert!(!unchanged.contains("drift"), "{unchanged}");
+}
+
+/// What is missing has no transaction id that tells when it went: its parent has.
+#[test]
+fn a_znode_that_was_only_deleted_by_hand_is_drift() {
+    let a = "/a\n  n = 1\n  password = 'canary-hunter2'\n  /b\n    m = 1\n  /c\n    x = 1\n";
+    for path in ["/a/b", "/z"] {
+        let scene = Scene::synced(FILES);
+        scene.session.delete(path);
+        scene.commit("second", &[("a.zk", a), ("z.zk", "/z\n")]);
+        let reported: Value =
+            serde_json::from_str(&scene.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
+        let changes = reported["plan"]["changes"].as_array().expect("a list");
+        let origin = |change: &Value| format!("{} {}", change["path"], change["origin"]);
+        let origins: Vec<_> = changes.iter().map(origin).collect();
+        assert_eq!(
+            origins,
+            [format!("\"{path}\" \"drift\""), "\"/a/c\" \"commit\"".to_owned()]
+        );
+    }
+}

@@ -1,0 +1,178 @@
+//! `export --layout`: a tree of other programs becomes a repository, and the plan after it is empty.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+/// A Solr cluster with two configsets and its run-time data.
+fn solr() -> Scene {
+    let scene = Scene::new();
+    for (path, data) in [
+        ("/configs", ""),
+        ("/configs/shop", "{\"trusted\":true}"),
+        ("/configs/shop/schema.xml", "<schema name=\"shop\"/>\n"),
+        ("/configs/shop/params.json", "{ \"params\": {} }"),
+        ("/configs/shop/lang", ""),
+        ("/configs/shop/lang/stopwords_en.txt", "the\r\nand\r\n"),
+        ("/configs/_default", ""),
+        ("/configs/_default/empty", ""),
+        ("/live_nodes", ""),
+    ] {
+        scene.session.create(path, data.as_bytes());
+    }
+    scene
+}
+
+/// Runs treekeeper in the work tree of the repository.
+fn export(scene: &Scene, arguments: &[&str]) -> String {
+    let output = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &[&["export"], arguments].concat());
+    scene.both(&output)
+}
+
+fn commit_all(scene: &Scene) {
+    scene.repository.git(&["add", "--all", "."]);
+    scene.repository.commit_index("adopted");
+}
+
+fn files(directory: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    let mut waiting = vec![directory.to_owned()];
+    while let Some(place) = waiting.pop() {
+        for entry in std::fs::read_dir(&place).expect("a directory") {
+            let path = entry.expect("an entry").path();
+            match path.is_dir() {
+                true => waiting.push(path),
+                false => found.push(
+                    path.strip_prefix(directory)
+                        .expect("it is below")
+                        .display()
+                        .to_string(),
+                ),
+            }
+        }
+    }
+    found.sort();
+    found
+}
+
+#[test]
+fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
+    let scene = solr();
+    assert_snapshot!(export(&scene, &["--layout", "files", "--mount", "/configs", "solr"]), @"
+    Exported 5 files to solr; mounted at /configs in treekeeper.toml.
+    hint: some have CRLF line ends, which git may be configured to change: `echo 'solr/** -text' >> .gitattributes` keeps them
+    ");
+    assert_snapshot!(files(&scene.repository.path().join("solr")).join("\n"), @"
+    _default/empty
+    shop/.znode-data
+    shop/lang/stopwords_en.txt
+    shop/params.json
+    shop/schema.xml
+    ");
+    let settings = std::fs::read_to_string(scene.repository.path().join("treekeeper.toml"));
+    assert_snapshot!(settings.expect("it was written"), @r#"
+    [[mount]]
+    at = "/configs"
+    from = "solr"
+    layout = "files"
+    "#);
+    commit_all(&scene);
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 8 znodes are as the files say.");
+    let before: BTreeMap<_, _> = scene.freeze_tree();
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(
+        scene.freeze_tree(),
+        before,
+        "the first sync takes over and writes nothing"
+    );
+}
+
+#[test]
+fn one_znode_is_one_file() {
+    let scene = solr();
+    let file = "schema.xml";
+    export(
+        &scene,
+        &["--layout", "files", "--mount", "/configs/shop/schema.xml", file],
+    );
+    let written = std::fs::read_to_string(scene.repository.path().join(file)).expect("it was written");
+    assert_eq!(written, "<schema name=\"shop\"/>\n");
+    commit_all(&scene);
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is as the files say.");
+}
+
+#[test]
+fn what_can_not_be_exported_so_is_refused_or_named() {
+    let scene = solr();
+    let said = |arguments: &[&str]| export(&scene, &[&["--layout", "files"], arguments].concat());
+    scene.session.create("/configs/shop/.git", b"x");
+    assert_snapshot!([
+        said(&["/", "x"]),
+        said(&["--mount", "/live_nodes", "x"]),
+        said(&["--mount", "/configs", "../x"]),
+        said(&["--strict", "/configs", "x"]),
+        said(&["--mount", "/configs", "x"]),
+        said(&["/configs", "x"]),
+        said(&["--mount", "/configs", "y"]),
+    ].join("\n"), @"
+    error: --layout is for a znode below the root, such as /configs
+
+    refused[TK1303]: /live_nodes holds what a running system needs: a repository of it would undo what that writes
+
+    error: --mount is for files below the working directory, in which it writes treekeeper.toml
+    hint: run it in the directory of the tree files, and name a directory there
+
+    warning: /configs/shop/.git is left out: git keeps no file of this name
+    error[TK1138]: nothing was exported: no tree file can hold 1 znode
+    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+
+    Exported 5 files to x; mounted at /configs in treekeeper.toml.
+    hint: some have CRLF line ends, which git may be configured to change: `echo 'x/** -text' >> .gitattributes` keeps them
+    warning: /configs/shop/.git is left out: git keeps no file of this name
+    error[TK1138]: the export is not complete: 1 znode left out
+    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+
+    error[TK1209]: x is not empty: its files would become znodes too
+    hint: name a new directory, or remove what is in it: rm -r x
+
+    error[TK1304]: treekeeper.toml mounts something else at /configs
+    hint: remove that mount, or correct its `from`
+    ");
+}
+
+#[test]
+fn texts_of_leaves_are_one_file_of_keys() {
+    let scene = Scene::new();
+    for (path, data) in [
+        ("/config", ""),
+        ("/config/shop", ""),
+        ("/config/shop/server", ""),
+        ("/config/shop/server/port", "8080"),
+        ("/config/shop/null", "null"),
+        ("/config/shop/empty", ""),
+        ("/config/shop/text", "a: b\n# c\n"),
+    ] {
+        scene.session.create(path, data.as_bytes());
+    }
+    let said = export(
+        &scene,
+        &["--layout", "leaves", "--mount", "/config/shop", "shop.yaml"],
+    );
+    let file = std::fs::read_to_string(scene.repository.path().join("shop.yaml")).expect("it was written");
+    assert_snapshot!(said + &file, @r#"
+    Exported 1 file to shop.yaml; mounted at /config/shop in treekeeper.toml.
+    empty:
+    "null": "null"
+    server:
+      port: 8080
+    text: "a: b\n# c\n"
+    "#);
+    commit_all(&scene);
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 6 znodes are as the files say.");
+    assert_snapshot!(export(&scene, &["--layout", "leaves", "/config/shop", "shop.txt"]), @"error: --layout leaves writes one YAML file: name it FILE.yaml");
+}

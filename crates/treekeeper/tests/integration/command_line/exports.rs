@@ -1,0 +1,168 @@
+//! What `export` and `tree` do with znodes that no tree file can hold, and with those that may not be read.
+
+use insta::assert_snapshot;
+use zookeeper_client::{Acl, AuthId, Permission};
+
+use super::scene::Scene;
+use crate::support::other_client::wait;
+
+/// A cluster of other programs: large texts, bytes, lists, nothing at all.
+fn foreign() -> Scene {
+    let scene = Scene::new();
+    let text = "<field name='a'/>\n".repeat(5_000);
+    let list = format!("{{\"all\":[{}0]}}", "1,".repeat(20_000));
+    for (path, data) in [
+        ("/solr", b"".as_slice()),
+        ("/solr/schema.xml", text.as_bytes()),
+        ("/solr/list", list.as_bytes()),
+        ("/solr/bytes", b"\xff\x00\x01"),
+        ("/solr/object", b"{}"),
+        (
+            "/solr/name",
+            "{\"big\":36893488147419103232,\"who\":\"Zo\\u00eb\"}".as_bytes(),
+        ),
+    ] {
+        scene.session.create(path, data);
+    }
+    scene
+}
+
+#[test]
+fn what_other_programs_keep_is_exported_as_it_is() {
+    let scene = foreign();
+    let file = scene.treekeeper.file("all.zk", "");
+    let file = file.to_str().expect("UTF-8");
+    assert_eq!(scene.said(&["export", "/solr", "-o", file]), "");
+    scene.treekeeper.run(&["validate", file]).expect(0);
+    scene.session.create("/copy", b"");
+    scene.treekeeper.run(&["import", "--at", "/copy", file]).expect(0);
+    for name in ["", "/schema.xml", "/list", "/bytes", "/object", "/name"] {
+        let bytes = |root: &str| scene.session.get(&format!("{root}/solr{name}"));
+        assert_eq!(bytes("/copy"), bytes(""), "{name}");
+    }
+    assert_snapshot!(scene.printed(&["export", "/solr/name"]), @"
+    /name
+      big = MILLISECONDS
+      who = 'Zoë'
+    ");
+    assert_snapshot!(scene.printed(&["export", "/solr/name", "--python2"]), @r"
+    /name
+      big = 36893488147419103232L
+      who = u'Zo\xeb'
+    ");
+}
+
+#[test]
+fn a_text_of_several_lines_is_one_in_the_file() {
+    let scene = Scene::new();
+    let text = "# it's a comment\nserver.port = 8080 \nserver.host = Zoë\n\n/not/a/node = '''\n";
+    scene.session.create("/app", b"{\"n\":1}");
+    scene.session.create("/app/conf", text.as_bytes());
+    let exported = scene.printed(&["export", "/app"]);
+    assert_snapshot!(exported, @r"
+    /app
+      n = 1
+      /conf
+        string_value = '''\
+    # it's a comment
+    server.port = 8080\x20
+    server.host = Zoë
+
+    /not/a/node = \'\''
+    '''
+    ");
+    let file = scene.treekeeper.file("app.zk", &exported);
+    let file = file.to_str().expect("UTF-8");
+    scene.treekeeper.run(&["fmt", "--check", file]).expect(0);
+    scene.session.create("/copy", b"");
+    scene.treekeeper.run(&["import", "--at", "/copy", file]).expect(0);
+    assert_eq!(scene.session.get("/copy/app/conf"), text.as_bytes());
+
+    let unclosed = "/app\n  conf = '''\\\n  user = me\n  password = canary\n";
+    let unclosed = scene.treekeeper.file("open.zk", unclosed);
+    let refused = scene
+        .treekeeper
+        .run(&["validate", unclosed.to_str().expect("UTF-8")]);
+    assert_snapshot!(scene.both(&refused.expect(1)), @r"
+    error[TK0206]: the string has no end quote
+     --> HOME/open.zk:2:10
+      |
+    2 |   conf = '''\
+      |          ^^^^
+      = help: the text ends where its three quotes are repeated
+
+    error: the tree files have 1 error
+    ");
+}
+
+#[test]
+fn what_no_file_can_hold_is_left_out_and_named() {
+    let scene = foreign();
+    scene.session.create("/solr/..b=c", b"{}");
+    scene.session.create("/solr/x = 1", b"{}");
+    scene.session.create("/solr/x = 1/below", b"{}");
+    scene.session.create("/solr/blank ", b"x");
+    scene.session.create("/solr/odd", br#"{"rate":1e999}"#);
+    scene
+        .session
+        .create("/solr/large", "x".repeat(300_000).as_bytes());
+    let exported = scene.treekeeper.run(&["export", "/solr"]).expect(1);
+    assert_snapshot!(exported.stderr, @"
+    warning: /solr/large is left out: the node's data have 300000 bytes, 262144 are allowed
+    error[TK1138]: the export is not complete: 1 znode left out
+    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    ");
+    let file = scene.treekeeper.file("rest.zk", &exported.stdout);
+    scene
+        .treekeeper
+        .run(&["validate", file.to_str().expect("UTF-8")])
+        .expect(0);
+    let strict = scene.treekeeper.run(&["export", "/solr", "--strict"]).expect(1);
+    assert_eq!(strict.stdout, "");
+    assert_snapshot!(strict.stderr.lines().last().expect("the reason"), @"hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it");
+}
+
+#[test]
+fn what_may_not_be_read_hides_nothing_else() {
+    let scene = Scene::new();
+    for path in ["/a", "/a/b", "/a/b/c", "/token", "/z"] {
+        scene.session.create(path, b"{\"n\":1}");
+    }
+    let nobody = [Acl::new(Permission::ALL, AuthId::new("ip", "10.9.8.7"))];
+    for path in ["/token", "/a/b"] {
+        wait(scene.session.client().set_acl(path, &nobody, None)).expect("the ACL can be set");
+    }
+    let tree = scene.treekeeper.run(&["tree"]).expect(1);
+    assert_snapshot!(scene.both(&tree), @"
+    /a
+      n = 1
+      /b  (may not be read)
+    /token  (may not be read)
+    /z
+      n = 1
+    error[TK1104]: the tree is not complete: 2 znodes may not be read
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+    let json = scene.treekeeper.run(&["tree", "--json"]).expect(1);
+    assert_eq!(
+        json.stdout.matches("\"unread\":true").count(),
+        2,
+        "{}",
+        json.stdout
+    );
+    let exported = scene.treekeeper.run(&["export"]).expect(1);
+    assert_snapshot!(scene.both(&exported), @"
+    /a
+      n = 1
+    /z
+      n = 1
+    warning: /a/b is left out: it may not be read
+    warning: /token is left out: it may not be read
+    error[TK1138]: the export is not complete: 2 znodes left out
+    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    ");
+    assert_snapshot!(scene.treekeeper.run(&["tree", "/token"]).expect(1).stderr, @"
+    error[TK1104]: ZooKeeper denies reading /token
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}

@@ -1,0 +1,200 @@
+//! Values that are files of the commit, and keys and names in quotes: all of what a live node may hold.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+const TREE: &str = "/shop\n  schema = @\"solr/schema.xml\"\n  'max rows' = 10\n  /banner\n    string_value = @'banner.txt'\n";
+
+fn files(schema: &str) -> Vec<(&str, &str)> {
+    vec![
+        ("shop.zk", TREE),
+        ("solr/schema.xml", schema),
+        ("banner.txt", "Welcome!\n"),
+    ]
+}
+
+#[test]
+fn a_value_is_the_file_that_it_names() {
+    let scene = Scene::new();
+    scene.commit("first", &files("<schema>\n  <a/>\n</schema>\n"));
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let text = |path: &str| String::from_utf8(scene.session.get(path)).expect("it is text");
+    assert_eq!(
+        text("/shop"),
+        r#"{"max rows":10,"schema":"<schema>\n  <a/>\n</schema>\n"}"#
+    );
+    assert_eq!(text("/shop/banner"), "Welcome!\n");
+    assert!(scene.printed(&["plan"]).starts_with("Nothing to change"));
+    // Only the file changes, and not the tree file.
+    scene.commit("second", &files("<schema>\n  <b/>\n</schema>\n"));
+    assert_snapshot!(scene.printed(&["plan"]), @r"
+    ~ /shop
+        ~ schema = '<schema>\n  <a/>\n</schema>\n' -> '<schema>\n  <b/>\n</schema>\n'
+          (1 unchanged)
+    Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    ");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_snapshot!(scene.printed(&["blame", "/shop", "schema"]), @r"
+    /shop  schema = '<schema>\n  <b/>\n</schema>\n'
+    file    solr/schema.xml:1
+    over    shop.zk:2
+    commit  <second>  TIME  Ada <ada@example.com>
+            a tree of REPOSITORY
+    synced  <second> by MACHINE at TIME
+    live    as in the files
+    ");
+    assert_snapshot!(scene.printed(&["blame", "/shop", "max rows"]), @"
+    /shop  max rows = 10
+    file    shop.zk:3
+    commit  <first>  TIME  Ada <ada@example.com>
+            a tree of REPOSITORY
+    synced  <first> by MACHINE at TIME
+    live    as in the files
+    ");
+    let directory = scene.repository.path().display().to_string();
+    assert_snapshot!(scene.printed(&["validate", &directory]), @"Valid: 1 file, 2 znodes.");
+    assert_snapshot!(scene.printed(&["fmt", "--check", &directory]), @"");
+}
+
+#[test]
+fn a_value_is_no_other_file() {
+    let scene = Scene::new();
+    let refused = |value: &str| {
+        let tree = format!("/shop\n  schema = {value}\n");
+        scene.commit("bad", &[("shop.zk", &tree), ("a/b.txt", "b"), ("lfs", POINTER)]);
+        let said = scene.treekeeper.run(&["sync"]).expect(1).stderr;
+        let from = said.find("error[").unwrap_or_default();
+        let first = said[from..].split("\n\n").next().unwrap_or_default();
+        scene.words(first)
+    };
+    assert_snapshot!([
+        refused("@\"../secret\""),
+        refused("@\"/etc/passwd\""),
+        refused("@\"none.txt\""),
+        refused("@\"a\""),
+        refused("@\"lfs\""),
+        refused("@a/b.txt"),
+        refused("@\"a/b.txt\" + 'c'"),
+    ].join("\n"), @r#"
+    error[TK0215]: ../secret is outside of the directory of this tree file
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"../secret"
+      |            ^^^^^^^^^^^^
+      = help: name a file beside the tree file, or below
+    error[TK0215]: /etc/passwd is outside of the directory of this tree file
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"/etc/passwd"
+      |            ^^^^^^^^^^^^^^
+      = help: name a file beside the tree file, or below
+    error[TK0215]: there is no file none.txt
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"none.txt"
+      |            ^^^^^^^^^^^
+      = help: the path is relative to the directory of this tree file
+    error[TK0215]: there is no file a
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"a"
+      |            ^^^^
+      = help: the path is relative to the directory of this tree file
+    error[TK0116]: lfs is a pointer of Git LFS, not the file itself
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"lfs"
+      |            ^^^^^^
+      = help: commit the file itself: take its pattern out of .gitattributes, and add it again
+    error[TK0215]: behind @ there is a file's path in quotes, and nothing else
+     --> shop.zk:2:12
+      |
+    2 |   schema = @a/b.txt
+      |            ^^^^^^^^
+      = help: write `name = @"directory/file"`
+    error[TK0215]: behind @ there is a file's path in quotes, and nothing else
+     --> shop.zk:2:12
+      |
+    2 |   schema = @"a/b.txt" + 'c'
+      |            ^^^^^^^^^^^^^^^^
+      = help: write `name = @"directory/file"`
+    "#);
+    assert!(scene.session.children("/").is_empty());
+}
+
+const POINTER: &str = "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n";
+
+#[test]
+fn every_json_object_can_be_exported_and_committed() {
+    let scene = Scene::new();
+    let objects = [
+        (
+            "/a",
+            r##"{"":1,"#":2,"a b":3,"a=b c":4,"'q'":5,"x ->":6,"y =>":"a b c d","new\nline":7}"##,
+        ),
+        ("/a/b c", r#"{"type":"t"}"#),
+        ("/a/ds=2026-01-01", r#"{"string_value":"x"}"#),
+        ("/a/surrogate", r#"{"a":"\ud800"}"#),
+        ("/a/text", "plain"),
+    ];
+    for (path, data) in objects {
+        scene.session.create(path, data.as_bytes());
+    }
+    let tree = scene.printed(&["export", "/a"]);
+    assert_snapshot!(tree, @r#"
+    /a
+      '' '' = 1
+      '' '#' = 2
+      'q' = 5
+      'a b' = 3
+      '' 'a=b c' = 4
+      '' 'new\nline' = 7
+      '' 'y =>' = 'a b c d'
+      'x ->' = 6
+      / 'b c' : t
+      / 'ds=2026-01-01'
+        string_value = '{"string_value":"x"}'
+      /surrogate
+        string_value = '{"a":"\\ud800"}'
+      /text
+        string_value = 'plain'
+    "#);
+    scene.commit("adopted", &[("a.zk", &(tree + "\n"))]);
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are as the files say.");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    for (path, data) in objects {
+        assert_eq!(scene.session.get(path), data.as_bytes(), "{path}");
+    }
+}
+
+#[test]
+fn an_export_puts_long_texts_into_files() {
+    let scene = Scene::new();
+    let long = "line\n".repeat(20);
+    let object = serde_json::json!({"schema": long, "n": 1}).to_string();
+    scene.session.create("/a", object.as_bytes());
+    scene.session.create("/a/raw", b"\xff\xfe");
+    scene.session.create("/a/short", b"text");
+    let place = |name: &str| scene.repository.path().join(name).display().to_string();
+    scene.commit("first", &[("b.zk", "/b\n")]);
+    let (file, values) = (place("trees/a.zk"), place("trees/values"));
+    std::fs::create_dir(place("trees")).expect("the work tree is ours");
+    scene
+        .treekeeper
+        .run(&["export", "/a", "--output", &file, "--values", &values])
+        .expect(0);
+    assert_snapshot!(std::fs::read_to_string(&file).expect("it was written"), @r#"
+    /a
+      n = 1
+      schema = @"values/a.schema"
+      /raw
+        string_value = @"values/a/raw"
+      /short
+        string_value = 'text'
+    "#);
+    scene.repository.git(&["add", "--all"]);
+    scene.repository.commit_index("adopted");
+    scene.configure("[git]\npath = 'trees'\n");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 3 znodes are as the files say.");
+}

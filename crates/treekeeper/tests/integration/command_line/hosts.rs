@@ -1,0 +1,134 @@
+//! Hosts that are gone are missed, where that is wished.
+
+use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
+
+use super::machine::{host, machine};
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+
+/// Runs an agent until it has deployed, and ends it.
+fn visit(scene: &Scene, name: &str) {
+    let machine = machine(scene, name, "true");
+    let agent = Foreground::start(&machine, &["agent"]);
+    let wanted = scene.session.json("/hosts")["version"].clone();
+    wait("the host to converge", || host(scene, name)["version"] == wanted);
+    agent.signal("-TERM");
+    assert_eq!(agent.finish().0, 0);
+    wait("the host to be gone", || host(scene, name).is_null());
+}
+
+#[test]
+fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    visit(&scene, "web-1");
+    visit(&scene, "web-2");
+    assert_snapshot!(scene.printed(&["hosts"]), @"
+    No host is there, 2 missing.
+    host   role  version  state
+    web-1  web   -        missing, last seen at TIME
+    web-2  web   -        missing, last seen at TIME
+    ");
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    // As the original, by default.
+    scene.said(&["sync", "--dry-run"]);
+    scene.configure("[hosts]\ngate = 'seen'\n");
+    assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 4), @"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    refused[TK1018]: 2 hosts are missing
+      host web-1 is missing, last seen at TIME
+      host web-2 is missing, last seen at TIME
+    hint: start their agents, or say that they are gone: `treekeeper hosts remove HOST`, or `drain` for a while; `treekeeper sync --force` continues without them
+    ");
+    let before = scene.freeze_tree();
+    scene.treekeeper.run(&["sync"]).expect(4);
+    assert_eq!(scene.freeze_tree(), before);
+    // The first sync that missed them has noted when that was.
+    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    refused[TK1018]: 2 hosts are missing
+      host web-1 is missing since TIME
+      host web-2 is missing since TIME
+    hint: start their agents, or say that they are gone: `treekeeper hosts remove HOST`, or `drain` for a while; `treekeeper sync --force` continues without them
+    ");
+    assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @r#"Host web-1 is drained: with gate = "seen" or "listed" no sync waits for it."#);
+    assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Host web-2 is forgotten.");
+    assert_snapshot!(scene.printed(&["hosts"]), @"
+    No host is there.
+    host   role  version  state
+    web-1  web   -        drained by MACHINE at TIME
+    ");
+    scene.said(&["sync"]);
+    assert_snapshot!(scene.printed(&["status"]), @"
+    At <second short>, no hosts.
+    version   <second>
+    deployed  <second short> by MACHINE at TIME
+    drift     none
+    branch    is deployed, as of 0s ago (--fetch asks git)
+    lock      free
+    ");
+    scene.said(&["hosts", "drain", "web-1", "--end"]);
+    assert_snapshot!(scene.printed(&["status"]), @"
+    At <second short>, no hosts, 1 missing.
+    version   <second>
+    deployed  <second short> by MACHINE at TIME
+    drift     none
+    branch    is deployed, as of 0s ago (--fetch asks git)
+    lock      free
+    host      web-1  missing since TIME
+    ");
+}
+
+#[test]
+fn a_host_that_was_missed_for_long_enough_is_given_up() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    visit(&scene, "web-1");
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.configure("[hosts]\ngate = 'seen'\nmissing_after = '0s'\n");
+    // It may have gone just now: the time counts from the first sync that misses it.
+    scene.treekeeper.run(&["sync"]).expect(4);
+    wait("the host to be given up", || {
+        scene.treekeeper.run(&["sync"]).status == 0
+    });
+}
+
+#[test]
+fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.configure("[hosts]\ngate = 'listed'\nlist = ['web-1']\nmin = 1\n");
+    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    refused[TK1018]: host web-1 is missing
+    refused[TK1018]: 0 hosts are there, at least 1 must be
+    hint: start their agents, or ask for fewer in [hosts] (`list`, `min`); `treekeeper sync --force` continues without them
+    ");
+    assert_snapshot!(scene.printed(&["hosts"]), @"
+    No host is there, 1 missing.
+    host   role  version  state
+    web-1  -     -        missing
+    ");
+    scene.said(&["sync", "--force"]);
+}
+
+#[test]
+fn a_host_that_is_there_is_not_forgotten_and_rules_that_say_nothing_are_refused() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.session.create("/hosts/web-1", b"{}");
+    assert_snapshot!(scene.refusal(&["hosts", "remove", "web-1"], 1), @r#"
+    error: host "web-1" is there, and would be remembered again
+    hint: stop its agent first
+    "#);
+    assert_snapshot!(scene.refusal(&["hosts", "drain", "web-1"], 1), @r#"
+    error[TK1106]: no host "web-1" is remembered
+    hint: `treekeeper hosts` lists them; only treekeeper's own agents are remembered
+    "#);
+    for rules in ["gate = 'listed'", "list = ['a']", "missing_after = '1h'"] {
+        scene.configure(&format!("[hosts]\n{rules}\n"));
+        let refused = scene.refusal(&["sync"], 1);
+        assert!(refused.contains("in [hosts]"), "{refused}");
+    }
+}

@@ -1,0 +1,90 @@
+//! `path` in `[hosts]`: a `/hosts` of another program is left alone, and the hosts' znode is never changed silently.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+const OURS: &str = "[hosts]\npath = '/web-hosts'\n";
+
+#[test]
+fn a_node_of_another_program_is_not_taken_for_the_hosts() {
+    let scene = Scene::new();
+    scene.commit("first", &[("a.zk", "/a\n")]);
+    scene.session.create("/hosts", b"10.0.0.1,10.0.0.2");
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    error[TK1114]: /hosts holds data that are not a JSON object
+    hint: if it belongs to another program, name another znode as `path` in [hosts]; if it is the hosts', set their version: `treekeeper resume VERSION`
+    ");
+    let doctor = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
+    let finding: Vec<&str> = doctor
+        .lines()
+        .skip_while(|line| !line.contains("cluster"))
+        .take(2)
+        .collect();
+    assert_snapshot!(finding.join("\n"), @"
+    fail     cluster       /hosts holds data that are not a JSON object
+             fix: if it belongs to another program, name another znode as `path` in [hosts]; else set it: `treekeeper resume VERSION`, with the commit that the hosts run
+    ");
+    scene.configure(OURS);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(scene.session.text("/hosts"), "10.0.0.1,10.0.0.2");
+    assert!(scene.session.json("/web-hosts")["version"].is_string());
+    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At <first short>, no hosts.");
+}
+
+#[test]
+fn the_cluster_says_which_node_it_is() {
+    let scene = Scene::new();
+    let first = scene.commit("first", &[("a.zk", "/a\n")]);
+    scene.configure(OURS);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    // A machine without the setting finds it, also to stop the cluster.
+    scene.configure("");
+    scene.treekeeper.run(&["stop"]).expect(0);
+    assert!(scene.session.json("/web-hosts")["version"].is_null());
+    scene.treekeeper.run(&["resume"]).expect(0);
+    assert_eq!(scene.session.json("/web-hosts")["version"], first);
+    scene.session.create("/web-hosts/web-1", b"{\"version\":\"old\"}");
+    scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
+    refused[TK1002]: 1 host has not converged
+    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    ");
+    scene.session.delete("/web-hosts/web-1");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert!(!scene.session.exists("/hosts"));
+    // Another one is refused until it is to be taken over.
+    let third = scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.configure("[hosts]\npath = '/hosts'\n");
+    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    INFO VCS Version: <third>
+    INFO ZK Version: <second>
+    refused[TK1016]: the hosts of this cluster are at /web-hosts, this one would use /hosts
+    hint: if this one is to take over: `treekeeper sync --adopt`
+    ");
+    scene.treekeeper.run(&["sync", "--adopt"]).expect(0);
+    assert_eq!(scene.session.json("/hosts")["version"], third);
+    assert_ne!(scene.session.json("/web-hosts")["version"], third);
+    scene.treekeeper.run(&["sync"]).expect(0);
+}
+
+#[test]
+fn it_is_no_part_of_the_tree() {
+    let scene = Scene::new();
+    scene.configure(OURS);
+    scene.commit("first", &[("a.zk", "/a\n/web-hosts\n  /web-1\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: initial
+    error[TK1010]: /web-hosts is the hosts' znode: no tree file may define it
+    ");
+    let said = |config: &str| {
+        scene.configure(config);
+        scene.refusal(&["status"], 1)
+    };
+    assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is not a znode for hosts: it is not a top-level znode, such as /hosts");
+    assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is not a znode for hosts: it belongs to treekeeper, ZooKeeper or a lock");
+}

@@ -1,0 +1,111 @@
+//! One repository for many clusters: several directories, each a layer over those before it.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+use crate::support::treekeeper::Treekeeper;
+
+const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
+const SPRING: &str = "[[mount]]\nat = '/config/shop'\nfrom = 'shop.yaml'\nlayout = 'leaves'\n";
+
+/// A base with two environments.
+fn files() -> Vec<(&'static str, &'static str)> {
+    let both: &'static str = Box::leak(format!("{MOUNT}{SPRING}").into_boxed_str());
+    vec![
+        (
+            "base/cms.zk",
+            "/cms\n  threads = 3\n  host = 'localhost'\n  /providers\n",
+        ),
+        ("base/treekeeper.toml", both),
+        ("base/solr/shop/schema.xml", "<schema/>"),
+        ("base/solr/shop/stop.txt", "the"),
+        ("base/shop.yaml", "server:\n  port: 8080\n  host: localhost\n"),
+        ("envs/prod/cms.zk", "/cms\n  host = 'db.example.com'\n/only\n"),
+        ("envs/prod/treekeeper.toml", both),
+        ("envs/prod/solr/shop/schema.xml", "<schema name='prod'/>"),
+        ("envs/prod/shop.yaml", "server:\n  host: shop.example.com\n"),
+        ("envs/dev/cms.zk", "/cms\n  threads = 1\n"),
+    ]
+}
+
+#[test]
+fn later_directories_are_layers_over_earlier_ones() {
+    let scene = Scene::new();
+    scene.commit("first", &files());
+    let prod = ["--path", "base", "--path", "envs/prod"];
+    let run = |command: &[&str]| scene.treekeeper.run(&[&prod, command].concat()).expect(0);
+    run(&["sync"]);
+    let text = |path: &str| String::from_utf8(scene.session.get(path)).expect("it is text");
+    assert_eq!(text("/cms"), r#"{"host":"db.example.com","threads":3}"#);
+    assert_eq!(text("/configs/shop/schema.xml"), "<schema name='prod'/>");
+    assert_eq!(text("/configs/shop/stop.txt"), "the");
+    assert_eq!(text("/config/shop/server/host"), "shop.example.com");
+    assert_eq!(text("/config/shop/server/port"), "8080");
+    assert!(run(&["plan"]).stdout.starts_with("Nothing to change"));
+    let blamed = run(&["blame", "/cms", "host"]).stdout;
+    assert!(blamed.contains("envs/prod/cms.zk:2"), "{blamed}");
+    // How the files were read is remembered: another environment is refused.
+    let refused = scene.refusal(&["--path", "base:envs/dev", "sync"], 3);
+    assert!(refused.contains("refused[TK1014]"), "{refused}");
+    scene.configure("[git]\npath = ['base', 'envs/prod']\n");
+    scene.session.create("/only/extra", b"");
+    let plan = scene.printed(&["plan"]);
+    assert!(plan.contains("\n- /only/extra\n"), "{plan}");
+}
+
+#[test]
+fn directories_are_validated_as_layers() {
+    let scene = Scene::new();
+    scene.commit("first", &files());
+    let at = |name: &str| scene.repository.path().join(name).display().to_string();
+    assert_snapshot!(scene.printed(&["validate", &at("base"), &at("envs/prod")]), @"Valid: 2 files, 4 mounts, 12 znodes.");
+    scene.commit(
+        "bad",
+        &[
+            ("base/a.zk", "/a\n"),
+            ("envs/prod/a.zk", "/a\n  x = 1\n"),
+            ("envs/prod/b.zk", "/a\n  x = 2\n"),
+        ],
+    );
+    let refused = scene
+        .treekeeper
+        .run(&["validate", &at("base"), &at("envs/prod")])
+        .expect(1);
+    assert_snapshot!(scene.words(&refused.stderr), @"
+    error[TK0303]: two overlays set x of /a to different values
+     --> REPOSITORY/envs/prod/b.zk:2:3
+      |
+    2 |   x = 2
+      |   ^ set to another value here
+     ::: REPOSITORY/envs/prod/a.zk:2:3
+      |
+    2 |   x = 1
+      |   - first set here
+      = help: leave the property to one of the two files
+
+    error: the tree files have 1 error
+    ");
+    let missing = scene.refusal(&["--path", "base:envs/none", "sync"], 1);
+    assert_snapshot!(missing, @"
+    INFO VCS Version: <bad>
+    INFO ZK Version: initial
+    error[TK1206]: directory envs/none is not in commit <bad>
+    hint: set the directory that holds the tree files with --path
+    ");
+}
+
+#[test]
+fn the_examples_are_valid() {
+    let treekeeper = Treekeeper::offline();
+    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
+    let valid = |names: &[&str]| {
+        let places: Vec<String> = names.iter().map(|name| format!("{examples}/{name}")).collect();
+        let places = places.iter().map(String::as_str);
+        treekeeper.stdout(&["validate"].into_iter().chain(places).collect::<Vec<_>>())
+    };
+    assert_eq!(valid(&["layouts"]), "Valid: 0 files, 4 mounts, 16 znodes.\n");
+    for environment in ["dev", "stage", "prod"] {
+        let said = valid(&["environments/base", &format!("environments/envs/{environment}")]);
+        assert_eq!(said, "Valid: 2 files, 2 znodes.\n");
+    }
+}

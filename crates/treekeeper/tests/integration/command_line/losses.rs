@@ -1,0 +1,155 @@
+//! What a plan may take away without an allowance.
+
+use insta::assert_snapshot;
+use zookeeper_client::{Acl, AuthId, Permission};
+
+use super::scene::Scene;
+use crate::support::other_client::wait;
+
+#[test]
+fn a_first_sync_takes_nothing_from_others() {
+    let scene = Scene::new();
+    scene.session.create("/kafka", b"");
+    scene.session.create("/kafka/brokers", b"{\"x\": 1}");
+    scene.commit("ours", &[("a.zk", "/kafka\n  /topics\n")]);
+    assert_snapshot!(scene.first_refusal(&["sync"], 3), @"
+    INFO VCS Version: <ours>
+    INFO ZK Version: initial
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    refused[TK1015]: /kafka was never synced by treekeeper, and holds 1 znode that no tree file names
+      /kafka/brokers
+    hint: name what is to stay in a tree file, or in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /kafka`
+    ");
+    assert_snapshot!(scene.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
+    scene.treekeeper.run(&["sync", "--take-over", "/kafka"]).expect(0);
+    assert_eq!(scene.session.children("/kafka"), ["topics"]);
+}
+
+#[test]
+fn a_small_tree_does_not_hide_behind_a_large_one() {
+    let scene = Scene::new();
+    let children = |root: &str, count: usize| {
+        let names = (0..count).map(|number| format!("  /n{number}\n"));
+        format!("/{root}\n{}", names.collect::<String>())
+    };
+    scene.commit(
+        "both",
+        &[("a.zk", &(children("big", 300) + &children("small", 30)))],
+    );
+    scene.treekeeper.run(&["sync"]).expect(0);
+    scene.commit(
+        "less",
+        &[("a.zk", &(children("big", 299) + &children("small", 2)))],
+    );
+    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    INFO VCS Version: <less>
+    INFO ZK Version: <both>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    refused[TK1007]: the plan deletes 29 znodes, the budget is 100 in all and 30 % of a top-level znode
+      /small: 28 of 31 znodes, 91 %
+      /big: 1 of 301 znodes, 1 %
+    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 29`
+    ");
+    scene.treekeeper.run(&["sync", "--allow-delete", "29"]).expect(0);
+}
+
+/// What an application keeps is gone from the files on purpose: pruning must not take it away from under the running
+/// application.
+#[test]
+fn pruning_spares_what_applications_use() {
+    let scene = Scene::synced(&[
+        ("a.zk", "/a\n"),
+        ("jobs.zk", "/jobs\n  /one\n"),
+        ("kafka.zk", "/kafka\n  /topics\n    /orders\n"),
+    ]);
+    scene.session.create_ephemeral("/kafka/broker", b"");
+    scene.commit("rest", &[("a.zk", "/a\n")]);
+    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    INFO VCS Version: <rest>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    - /jobs
+    - /jobs/one
+    note: /kafka is no longer in the files and stays: an application has ephemeral znodes there
+    Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction.
+    ");
+    assert_eq!(scene.session.children("/kafka"), ["broker", "topics"]);
+    assert!(scene.session.try_get("/jobs").is_none());
+    scene.configure("[delete]\nprotect = ['/kafka/**']\n");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is as the files say.");
+}
+
+/// A service's secrets were in git once, and only the service may read them now.
+#[test]
+fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
+    let nobody = [Acl::new(Permission::ALL, AuthId::new("ip", "10.9.8.7"))];
+    for path in ["/vault", "/a/private", "/a/secret"] {
+        if path != "/vault" {
+            scene.session.create(path, b"x");
+        }
+        wait(scene.session.client().set_acl(path, &nobody, None)).expect("the ACL can be set");
+    }
+    scene.commit("rest", &[("a.zk", "/a\n  /b\n    n = 1\n")]);
+    let refused = scene.treekeeper.run(&["sync"]).expect(1);
+    assert_snapshot!(scene.both(&refused), @"
+    INFO VCS Version: <rest>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    error[TK1104]: ZooKeeper denies reading /a/private, /a/secret
+    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    ");
+    scene.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
+    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    INFO VCS Version: <rest>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    ~ /a/b
+    note: /a/private stays: it is protected, and no tree file defined it
+    note: /a/secret stays: it is protected, and no tree file defined it
+    note: /vault is no longer in the files and stays: it may not be read
+    Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+    let refused = scene.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
+    assert_snapshot!(scene.both(&refused), @"
+    error[TK1104]: ZooKeeper denies reading /a/private
+    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    ");
+}
+
+#[test]
+fn a_property_is_never_added_to_text() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.session.create("/app", b"<threads>2</threads>");
+    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 1), @"
+    error[TK1137]: /app holds text, not properties
+    hint: replace the text with `string_value='...'`, or import a tree file that has the properties
+    ");
+    scene.said(&["set", "/app", "string_value='<threads>3</threads>'"]);
+    assert_eq!(scene.session.get("/app"), b"<threads>3</threads>");
+}
+
+/// No `.zk` file says what `/other` is: it belongs to somebody else, and an overlay only adds to it.
+#[test]
+fn overlays_add_to_what_others_keep() {
+    let scene = Scene::new();
+    scene.session.create("/other", b"{\"x\":9,\"y\":2}");
+    scene.session.create("/other/below", b"{\"z\":3}");
+    scene.commit(
+        "first",
+        &[
+            ("a.zk", "/a\n"),
+            ("o.zkx", "/other\n  x = 1\n  /below\n    w = 4\n"),
+        ],
+    );
+    scene.said(&["sync"]);
+    assert_eq!(scene.session.text("/other"), r#"{"x":1,"y":2}"#);
+    assert_eq!(scene.session.text("/other/below"), r#"{"w":4,"z":3}"#);
+    scene.printed(&["diff", "--exit-code"]);
+    scene.said(&["sync", "--adopt", "--overlay", "replace", "--take-over", "/other"]);
+    assert_eq!(scene.session.text("/other"), r#"{"x":1}"#);
+}

@@ -1,0 +1,442 @@
+//! Mounts: files of the repository that are znodes as they are, through every command that knows the desired tree.
+
+use std::os::unix::fs::symlink;
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+const SETTINGS: &str = "[[mount]]
+at = \"/configs/shop\"
+from = \"solr/shop\"
+layout = \"files\"
+ignore = [\"*.md\"]
+";
+const SCHEMA: &str = "<schema name=\"shop\" version=\"1.6\">\n  <field name=\"id\" type=\"string\"/>\n  <field name=\"price\" type=\"pint\"/>\n  <uniqueKey>id</uniqueKey>\n</schema>\n";
+
+/// Returns the files of a configset beside a tree file, with this schema.
+fn files(schema: &str) -> Vec<(&str, &str)> {
+    vec![
+        ("a.zk", "/a\n  n = 1\n"),
+        ("treekeeper.toml", SETTINGS),
+        ("solr/shop/schema.xml", schema),
+        ("solr/shop/lang/stop.txt", "the\r\nand\r\n"),
+        ("solr/shop/params.json", "{ \"b\": 1,\n  \"a\": 2 }\n"),
+        ("solr/shop/empty", ""),
+        ("solr/shop/README.md", "not a znode"),
+    ]
+}
+
+/// A cluster with a configset of others, on which the files are synced.
+fn synced() -> Scene {
+    let scene = Scene::new();
+    scene.session.create("/configs", b"");
+    scene.session.create("/configs/other", b"of others");
+    scene.commit("first", &files(SCHEMA));
+    scene.treekeeper.run(&["sync"]).expect(0);
+    scene
+}
+
+fn data(scene: &Scene, path: &str) -> String {
+    let (data, _) = scene
+        .session
+        .try_get(path)
+        .unwrap_or_else(|| panic!("{path} is absent"));
+    String::from_utf8(data).expect("it is text")
+}
+
+#[test]
+fn every_file_is_a_znode_with_its_bytes() {
+    let scene = synced();
+    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
+    assert_eq!(data(&scene, "/configs/shop/lang/stop.txt"), "the\r\nand\r\n");
+    assert_eq!(
+        data(&scene, "/configs/shop/params.json"),
+        "{ \"b\": 1,\n  \"a\": 2 }\n"
+    );
+    assert_eq!(data(&scene, "/configs/shop/empty"), "");
+    assert_eq!(data(&scene, "/configs/shop"), "");
+    assert_eq!(
+        scene.session.children("/configs/shop"),
+        ["empty", "lang", "params.json", "schema.xml"]
+    );
+    assert_eq!(data(&scene, "/configs/other"), "of others");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 7 znodes are as the files say.");
+    let before = scene.freeze();
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(scene.freeze(), before, "a second sync writes nothing");
+}
+
+#[test]
+fn plans_diffs_and_histories_show_texts_line_by_line() {
+    let scene = synced();
+    let changed = SCHEMA.replace("pint", "plong");
+    scene.commit("second", &files(&changed));
+    assert_snapshot!(scene.printed(&["plan"]), @r#"
+    ~ /configs/shop/schema.xml
+        ~ string_value: 1 of 5 lines changed
+              1  <schema name="shop" version="1.6">
+              2    <field name="id" type="string"/>
+            - 3    <field name="price" type="pint"/>
+            + 3    <field name="price" type="plong"/>
+              4    <uniqueKey>id</uniqueKey>
+              5  </schema>
+    Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    "#);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let shown = scene.printed(&["history", "show", "2"]);
+    // The last line says how long it took.
+    let (shown, _) = shown.trim_end().rsplit_once('\n').expect("several lines");
+    assert_snapshot!(shown, @r#"
+    <second short>, deployed by MACHINE at TIME (sync)
+    ~ /configs/shop/schema.xml
+        ~ string_value: 1 of 5 lines changed
+              1  <schema name="shop" version="1.6">
+              2    <field name="id" type="string"/>
+            - 3    <field name="price" type="pint"/>
+            + 3    <field name="price" type="plong"/>
+              4    <uniqueKey>id</uniqueKey>
+              5  </schema>
+    "#);
+    scene.session.set("/configs/shop/schema.xml", SCHEMA.as_bytes());
+    scene.session.create("/configs/shop/extra", b"x");
+    scene
+        .session
+        .set("/configs/shop/params.json", b"{\"b\":1,\"a\":2}");
+    let drift = scene.printed(&["diff"]);
+    let without_times = |line: &str| line.split("  (written").next().unwrap_or_default().to_owned() + "\n";
+    assert_snapshot!(drift.lines().map(without_times).collect::<String>(), @r#"
+    Drift since the last sync:
+    ~ /configs/shop/params.json
+        ~ string_value = '{"b":1,"a":2}' -> '{ "b": 1,\n  "a": 2 }\n'
+    ~ /configs/shop/schema.xml
+        ~ string_value: 1 of 5 lines changed
+              1  <schema name="shop" version="1.6">
+              2    <field name="id" type="string"/>
+            - 3    <field name="price" type="pint"/>
+            + 3    <field name="price" type="plong"/>
+              4    <uniqueKey>id</uniqueKey>
+              5  </schema>
+    - /configs/shop/extra
+    Plan: 0 to create, 2 to change, 1 to delete (1 transaction, N bytes).
+    "#);
+    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_eq!(data(&scene, "/configs/shop/schema.xml"), changed);
+    assert_eq!(scene.session.try_get("/configs/shop/extra"), None);
+    scene.treekeeper.run(&["rollback", "1"]).expect(0);
+    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
+}
+
+#[test]
+fn blame_names_the_file() {
+    let scene = synced();
+    assert_snapshot!(scene.printed(&["blame", "/configs/shop/schema.xml"]), @"
+    /configs/shop/schema.xml
+    file    solr/shop/schema.xml:1
+    commit  <first>  TIME  Ada <ada@example.com>
+            a tree of REPOSITORY
+    synced  <first> by MACHINE at TIME
+    live    as in the files
+    ");
+    assert_snapshot!(scene.printed(&["blame", "/configs/other"]), @"No file of <first short> defines /configs/other: it is not managed, and never written.");
+}
+
+#[test]
+fn a_plan_without_zookeeper_is_the_live_one() {
+    let scene = synced();
+    let snapshot = scene.treekeeper.home().join("tree.json").display().to_string();
+    scene
+        .treekeeper
+        .run(&["export", "--snapshot", &snapshot])
+        .expect(0);
+    scene.commit("second", &files("<schema/>\n"));
+    let plan = |arguments: &[&str]| scene.printed(&[&["plan"], arguments].concat());
+    let offline = plan(&["--against", &snapshot]);
+    assert!(offline.contains("~ /configs/shop/schema.xml"), "{offline}");
+    let paths = |plan: &str| plan.lines().filter(|line| line.contains(" /")).count();
+    assert_eq!(paths(&offline), paths(&plan(&[])));
+}
+
+#[test]
+fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
+    let scene = Scene::new();
+    scene.session.create("/configs", b"");
+    scene.session.create("/configs/shop", b"");
+    scene.session.create("/configs/shop/stale.txt", b"x");
+    scene.commit("first", &files(SCHEMA));
+    assert_snapshot!(scene.first_refusal(&["sync"], 3), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: initial
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    INFO Importing solr/shop
+    refused[TK1015]: /configs/shop was never synced by treekeeper, and holds 1 znode that no tree file names
+      /configs/shop/stale.txt
+    hint: name what is to stay in a tree file, or in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /configs/shop`
+    ");
+    scene
+        .treekeeper
+        .run(&["sync", "--take-over", "/configs/shop"])
+        .expect(0);
+    assert_eq!(scene.session.try_get("/configs/shop/stale.txt"), None);
+    // Given up, it stays until that is asked for, and what is beside it always.
+    scene.session.create("/configs/other", b"");
+    scene.commit("without", &[("a.zk", "/a\n")]);
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <without>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    ~ /a
+    note: /configs/shop is no longer in the files and stays; `treekeeper sync --repair --prune-roots` deletes it
+    Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+    scene
+        .treekeeper
+        .run(&["sync", "--repair", "--prune-roots"])
+        .expect(0);
+    assert_eq!(scene.session.children("/configs"), ["other"]);
+}
+
+#[test]
+fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
+    let scene = Scene::new();
+    scene.configure("[[mount]]\nat = '/dubbo/config'\nfrom = 'dubbo'\nlayout = 'files'\n");
+    scene.commit("first", &[("dubbo/shop.yaml", "timeout: 3000\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&scene, "/dubbo/config/shop.yaml"), "timeout: 3000\n");
+    scene.configure("");
+    scene.commit("second", &[("a.zk", "/a\n"), ("dubbo/shop.yaml", "timeout: 1\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, this one would read no configured mounts
+    hint: if this one is to take over: `treekeeper sync --adopt`
+    ");
+}
+
+/// Commits what `make` leaves in the work tree beside a mount of `solr`, and returns how a sync and `validate` refuse it.
+fn refused(at: &str, from: &str, make: impl FnOnce(&Scene)) -> String {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let settings = format!("[[mount]]\nat = \"{at}\"\nfrom = \"{from}\"\nlayout = \"files\"\n");
+    scene.commit(
+        "bad",
+        &[
+            ("a.zk", "/a\n  n = 1\n"),
+            ("treekeeper.toml", &settings),
+            ("solr/good", "x"),
+        ],
+    );
+    make(&scene);
+    scene.repository.git(&["add", "--all", "--force", "."]);
+    scene.name("worse", scene.repository.commit_index("worse").trim());
+    let said = scene.refusal(&["sync"], 1);
+    let diagnostics = said.lines().skip_while(|line| !line.starts_with("error["));
+    let lines = diagnostics.take_while(|line| !line.is_empty());
+    lines.map(|line| format!("{line}\n")).collect()
+}
+
+#[test]
+fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
+    let nothing = |_: &Scene| {};
+    let with = |name: &'static str, text: &'static str| {
+        move |scene: &Scene| {
+            std::fs::write(scene.repository.path().join(name), text).expect("the work tree is ours");
+        }
+    };
+    let link = |scene: &Scene| {
+        symlink("/etc/passwd", scene.repository.path().join("solr/link")).expect("the work tree is ours");
+    };
+    assert_snapshot!([
+        refused("/configs", "slor", nothing),
+        refused("/configs", "../solr", nothing),
+        refused("/hosts/x", "solr", nothing),
+        refused("/brokers", "solr", nothing),
+        refused("/a", "solr", nothing),
+        refused("/configs", "solr", link),
+        refused("/configs", "solr", with("solr/a\u{1}b", "x")),
+        refused("/configs", "solr", with("solr/big", "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n")),
+    ].join("\n"), @r#"
+    error[TK1302]: there is no file slor, and no directory with files
+     --> treekeeper.toml:3:1
+      |
+    3 | from = "slor"
+      | ^^^^^^^^^^^^^ nothing to mount
+      = help: `from` is relative to the directory of this file; git keeps no empty directories
+
+    error[TK1301]: ../solr is outside of the directory of the tree files
+     --> treekeeper.toml:3:1
+      |
+    3 | from = "../solr"
+      | ^^^^^^^^^^^^^^^^ leads out
+      = help: name a directory or a file beside the tree files, or below
+
+    error[TK0301]: the top-level node /hosts is reserved
+     --> treekeeper.toml:2:1
+      |
+    2 | at = "/hosts/x"
+      | ^^^^^^^^^^^^^^^ nothing may be mounted there
+      = help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+
+    error[TK1303]: /brokers holds what a running system needs, and a sync would overwrite or delete it
+     --> treekeeper.toml:2:1
+      |
+    2 | at = "/brokers"
+      | ^^^^^^^^^^^^^^^ mounted here
+      = help: mount configuration only, such as Solr's /configs; if this is meant, add `i_know = true`
+
+    error[TK1304]: a tree file and a mount define /a
+     --> treekeeper.toml:2:1
+      |
+    2 | at = "/a"
+      | ^^^^^^^^^ mounted here
+      = help: a znode is defined once: mount at another znode, or leave this one out of the other place
+
+    error[TK1305]: solr/link is a symbolic link, not a regular file
+     --> treekeeper.toml:3:1
+      |
+    3 | from = "solr"
+      | ^^^^^^^^^^^^^ mounted here
+      = help: commit the file itself in place of the link, or add it to `ignore`
+
+    error[TK1306]: no znode can have the name of the file solr/a\u{1}b
+     --> treekeeper.toml:3:1
+      |
+    3 | from = "solr"
+      | ^^^^^^^^^^^^^ mounted here
+      = help: rename the file with git mv, or add it to `ignore`; names are UTF-8 without control characters
+
+    error[TK0116]: solr/big is a pointer of Git LFS, not the file itself
+     --> treekeeper.toml:3:1
+      |
+    3 | from = "solr"
+      | ^^^^^^^^^^^^^ mounted here
+      = help: commit the file itself: take its pattern out of .gitattributes, and add it again
+    "#);
+}
+
+#[test]
+fn a_directory_is_validated_with_its_mounts() {
+    let scene = Scene::new();
+    scene.commit("first", &files(SCHEMA));
+    let directory = scene.repository.path().display().to_string();
+    assert_snapshot!(scene.printed(&["validate", &directory]), @"Valid: 1 file, 1 mount, 8 znodes.");
+    std::fs::remove_dir_all(scene.repository.path().join("solr")).expect("the work tree is ours");
+    let refused = scene.treekeeper.run(&["validate", &directory]).expect(1);
+    assert_snapshot!(scene.words(&refused.stderr), @r#"
+    error[TK1302]: there is no file solr/shop, and no directory with files
+     --> REPOSITORY/treekeeper.toml:3:1
+      |
+    3 | from = "solr/shop"
+      | ^^^^^^^^^^^^^^^^^^ nothing to mount
+      = help: `from` is relative to the directory of this file; git keeps no empty directories
+
+    error: the tree files have 1 error
+    "#);
+}
+
+#[test]
+fn each_key_of_a_file_is_a_znode_with_its_text() {
+    let scene = Scene::new();
+    let settings =
+        "[[mount]]\nat = '/config/application'\nfrom = 'spring/application.yaml'\nlayout = 'leaves'\n";
+    let commit = |name: &str, yaml: &str| {
+        scene.commit(
+            name,
+            &[("treekeeper.toml", settings), ("spring/application.yaml", yaml)],
+        );
+    };
+    commit("first", "server:\n  port: 8080\n  ratio: 1.50\nhosts: [a, b]\n");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&scene, "/config/application/server/port"), "8080");
+    assert_eq!(data(&scene, "/config/application/server/ratio"), "1.50");
+    assert_eq!(data(&scene, "/config/application/hosts[1]"), "b");
+    commit("second", "server:\n  port: 9090\n");
+    assert_snapshot!(scene.printed(&["plan"]), @"
+    ~ /config/application/server/port
+        ~ string_value = '8080' -> '9090'
+    - /config/application/hosts[0]
+    - /config/application/hosts[1]
+    - /config/application/server/ratio
+    Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
+    ");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_snapshot!(scene.printed(&["blame", "/config/application/server/port"]), @"
+    /config/application/server/port
+    file    spring/application.yaml:2
+    commit  <second>  TIME  Ada <ada@example.com>
+            a tree of REPOSITORY
+    synced  <second> by MACHINE at TIME
+    live    as in the files
+    ");
+    commit("bad", "server:\n  port: 1\n  port: 2\n");
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <bad>
+    INFO ZK Version: <second>
+    error[TK1308]: the key port is there already
+     --> spring/application.yaml:3:3
+      |
+    3 |   port: 2
+      |   ^^^^
+      = help: write each key once, with its value in its place
+
+    error: the tree files have 1 error; nothing was written
+    ");
+}
+
+#[test]
+fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
+    let scene = synced();
+    let out = scene.treekeeper.home().join("reloaded");
+    let shown = out.display();
+    scene.configure(&format!(
+        "[[after_sync]]\npaths = ['/configs/**']\nrun = ['sh', '-c', 'cat >> {shown}; echo no Solr >&2; exit 3']\n"
+    ));
+    let mut others = files(SCHEMA);
+    others[0].1 = "/a\n  n = 2\n";
+    scene.commit("other", &others);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert!(!out.exists(), "nothing below /configs has changed");
+    scene.commit("second", &files("<schema/>\n"));
+    let said = scene.said(&["sync"]);
+    assert!(said.contains("no Solr"), "{said}");
+    assert_eq!(
+        std::fs::read_to_string(&out).expect("it was run"),
+        "/configs/shop/schema.xml\n"
+    );
+    assert_eq!(
+        data(&scene, "/configs/shop/schema.xml"),
+        "<schema/>\n",
+        "nothing is undone"
+    );
+    scene.configure("[[after_sync]]\npaths = ['/configs/**']\nrun = []\n");
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"error[TK1110]: the configuration: [[after_sync]]: it needs `paths`, and `run` with a program");
+}
+
+#[test]
+fn no_tree_file_takes_over_what_a_running_system_keeps() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.commit("solr", &[("a.zk", "/a\n/collections\n  /shop\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"
+    INFO VCS Version: <solr>
+    INFO ZK Version: <first>
+    error[TK1303]: a tree file defines /collections: a sync would delete what a running system keeps in /collections
+    hint: rename the znode; if this is meant, add it to `allow` in [roots] of the configuration: allow = ["/collections"]
+    "#);
+    scene.configure("[roots]\nallow = ['/collections']\n");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    scene.configure("");
+    scene.commit("again", &[("a.zk", "/a\n/collections\n  /shop\n  /next\n")]);
+    let said = scene.said(&["sync"]);
+    assert!(said.contains("a tree file owns /collections"), "{said}");
+}
+
+#[test]
+fn overlays_and_mounts_are_read_together() {
+    let scene = Scene::new();
+    let with_overlay = [files(SCHEMA), vec![("b.zkx", "/a\n  m = 2\n")]].concat();
+    scene.commit("first", &with_overlay);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&scene, "/a"), r#"{"m":2,"n":1}"#);
+    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
+}

@@ -1,0 +1,272 @@
+//! Whose tree it is: two configurations of one repository, and own znodes that others have changed.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+use crate::support::repository::Repository;
+use crate::support::treekeeper::Treekeeper;
+
+const PRODUCTION: &str = "/app\n  db = 'production'\n  /keep\n";
+const STAGING: &str = "/app\n  db = 'staging'\n";
+
+#[test]
+fn another_path_of_the_same_repository() {
+    let scene = Scene::new();
+    scene.commit(
+        "first",
+        &[("production/a.zk", PRODUCTION), ("staging/a.zk", STAGING)],
+    );
+    scene.said(&["sync", "--path", "production"]);
+    assert_snapshot!(scene.refusal(&["sync", "--path", "staging"], 3), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    refused[TK1014]: earlier syncs of this tree read the files in production, this one would read the files in staging
+    hint: if this one is to take over: `treekeeper sync --adopt`
+    ");
+    scene.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
+    scene.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);
+    assert_snapshot!(scene.said(&["sync", "--path", "./production/"]), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    ");
+    // What was deployed is compared, not what the commit would mean here.
+    assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are as the files say.");
+    assert_snapshot!(scene.said(&["sync", "--path", "staging", "--adopt"]), @"
+    INFO VCS Version: <first>
+    INFO ZK Version: <first>
+    INFO Importing a.zk
+    ~ /app
+    - /app/keep
+    Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction.
+    ");
+    assert_eq!(scene.session.text("/app"), r#"{"db":"staging"}"#);
+    scene.refusal(&["sync", "--path", "production"], 3);
+}
+
+/// An agent or an operator may set `/hosts` to a commit that no sync has deployed.
+#[test]
+fn a_version_that_was_never_deployed() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let next = scene.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.treekeeper.run(&["stop"]).expect(0);
+    assert_snapshot!(scene.said(&["resume", &next]), @"
+    The stop is lifted, and hosts hold until the next sync: the tree is that of <first short>, not of <next short>.
+    hint: `treekeeper sync --revision <next>` deploys it; to let hosts run it with this tree: `treekeeper resume <next> --force`
+    ");
+    assert_eq!(scene.session.json("/hosts")["version"], false);
+    scene.treekeeper.run(&["resume", &next, "--force"]).expect(0);
+    assert_eq!(scene.session.json("/hosts")["version"], next);
+    scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <next>
+    INFO Importing a.zk
+    ~ /a
+    warning: the version had been altered by hand since the last sync
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+    assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
+    assert_snapshot!(scene.said(&["sync"]), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <next>
+    Already at <next short>; the live tree was not compared (treekeeper diff, or --repair).
+    ");
+}
+
+/// Whoever removes the state does not lift the protections.
+#[test]
+fn a_state_that_is_gone_is_written_again() {
+    let scene = Scene::new();
+    let protecting = "[delete]\nprotect = ['/a/keep/**']\n";
+    scene.commit(
+        "first",
+        &[("a.zk", "/a\n  /keep\n"), ("treekeeper.toml", protecting)],
+    );
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let state = scene.session.json("/treekeeper/state");
+    scene.session.delete("/treekeeper/state");
+    let status = scene.printed(&["status"]);
+    assert!(status.contains("/treekeeper/state is missing"), "{status}");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let again = scene.session.json("/treekeeper/state");
+    for key in ["commit", "repository", "protected", "meaning", "lock"] {
+        assert_eq!(again[key], state[key], "{key}");
+    }
+    scene.commit("second", &[("a.zk", "/a\n"), ("treekeeper.toml", "")]);
+    scene.refusal(&["sync"], 3);
+}
+
+/// Hosts choose where the link of their version leads.
+#[test]
+fn a_host_shows_nobody_a_secret_by_a_link() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  password = 'canary'\n")]);
+    scene
+        .session
+        .create("/hosts/web-1", br#"{"version =>":"/a password"}"#);
+    scene
+        .session
+        .create("/hosts/web-2", br#"{"version =>":"/hosts version"}"#);
+    let status = scene.printed(&["status"]);
+    let hosts: Vec<_> = status.lines().filter(|line| line.starts_with("host")).collect();
+    assert_snapshot!(hosts.join("\n"), @"
+    host      web-1  •••  behind
+    host      web-2  <first short>
+    ");
+    scene.commit("next", &[("a.zk", "/a\n")]);
+    for arguments in [&["sync"][..], &["plan", "--json"], &["status", "--json"]] {
+        let said = scene.both(&scene.treekeeper.run(arguments));
+        let plan_shows_it_hashed = !said.contains("canary");
+        assert!(plan_shows_it_hashed, "{said}");
+    }
+}
+
+/// A repository has as many root commits as unrelated histories were merged into it.
+#[test]
+fn a_merge_of_an_unrelated_history_is_the_same_repository() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let git = |arguments: &[&str]| scene.repository.git(arguments).trim().to_owned();
+    let (deployed, tree) = (git(&["rev-parse", "HEAD"]), git(&["rev-parse", "HEAD^{tree}"]));
+    // The root with the smallest id stands for the repository.
+    let roots = (0..400).map(|number| git(&["commit-tree", &tree, "-m", &format!("root {number}")]));
+    let root = roots
+        .into_iter()
+        .find(|root| *root < deployed)
+        .expect("one of 400 is smaller");
+    let merge = git(&["commit-tree", &tree, "-p", &deployed, "-p", &root, "-m", "merge"]);
+    git(&["update-ref", "HEAD", &merge]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    scene.treekeeper.run(&["rollback", "1"]).expect(0);
+}
+
+/// Restoring ZooKeeper from a backup brings back a state that was true once.
+#[test]
+fn servers_that_went_back() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let backup = scene.session.get("/treekeeper/state");
+    for number in 2..4 {
+        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        scene.treekeeper.run(&["sync"]).expect(0);
+    }
+    scene.treekeeper.run(&["plan"]).expect(0);
+    scene.session.set("/treekeeper/state", &backup);
+    let warnings = |arguments: &[&str]| {
+        let said = scene.treekeeper.run(arguments).expect(0).stderr;
+        said.lines().filter(|line| line.contains("rewound")).count()
+    };
+    assert_eq!(warnings(&["status"]), 1);
+    assert_eq!(warnings(&["plan"]), 1);
+    assert_eq!(warnings(&["sync"]), 1, "which repairs it");
+    assert_eq!(warnings(&["sync"]), 0);
+}
+
+/// A connection string may end in a chroot: that cluster's own znodes are ordinary ones to whoever manages the znode
+/// above.
+#[test]
+fn a_cluster_below_our_own_roots() {
+    let scene = Scene::synced(&[("a.zk", "/teams\n  n = 1\n  /web\n")]);
+    let repository = Repository::new();
+    repository.commit(&[("w.zk", "/pool\n  size = 1\n")]);
+    let theirs = Treekeeper::new(&format!("{}/teams/web", scene.connect), repository.path())
+        .with_environment("TREEKEEPER_ACTOR", "ann@ci-2");
+    theirs.run(&["sync"]).expect(0);
+    scene.commit("second", &[("a.zk", "/teams\n  n = 2\n  /web\n")]);
+    assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "100"], 3), @r#"
+    INFO VCS Version: <second>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    refused[TK1017]: the plan changes the version or the state of another cluster, which begins at /teams/web and was last synced by ann@ci-2
+    hint: leave it alone with `protect = ["/teams/web/**"]` in [delete] of treekeeper.toml; if it is gone for good, delete /teams/web/treekeeper/state and /teams/web/hosts yourself
+    "#);
+    scene.commit(
+        "third",
+        &[
+            ("a.zk", "/teams\n  n = 3\n  /web\n"),
+            ("treekeeper.toml", "[delete]\nprotect = ['/teams/web/**']\n"),
+        ],
+    );
+    scene.said(&["sync"]);
+    theirs.run(&["status", "--exit-code"]).expect(0);
+    for own in ["/teams/web/hosts", "/teams/web/treekeeper/state"] {
+        let refusal = scene.refusal(&["set", own, "version='x'"], 3);
+        assert!(refusal.contains("[TK1017]"), "{own}: {refusal}");
+    }
+}
+
+/// Whatever of treekeeper's own znodes was removed, the next sync writes it again, also at an equal version.
+#[test]
+fn own_znodes_that_are_gone() {
+    let scene = Scene::new();
+    let first = scene.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let all = ["/treekeeper/state", "/treekeeper/roots", "/treekeeper/history"];
+    for gone in [
+        &all[..1],
+        &all[1..2],
+        &all[2..],
+        &all[..2],
+        &all[1..],
+        &["/treekeeper"],
+    ] {
+        for path in gone {
+            scene.session.delete_tree(path);
+        }
+        let status = scene.printed(&["status"]);
+        assert!(
+            status.contains("is missing; the next sync writes it again"),
+            "{gone:?}: {status}"
+        );
+        let found = scene.treekeeper.run(&["doctor"]).stdout;
+        assert!(found.contains("is missing"), "{gone:?}: {found}");
+        scene.treekeeper.run(&["stop"]).expect(0);
+        // The history says what to go back to, as long as it is there.
+        let resumed = scene.treekeeper.run(&["resume"]);
+        if resumed.status != 0 {
+            assert!(gone != &all[..1], "{}", resumed.stderr);
+            scene.treekeeper.run(&["resume", &first]).expect(0);
+        }
+        scene.treekeeper.run(&["sync"]).expect(0);
+        for path in all {
+            assert!(scene.session.exists(path), "{gone:?}: {path}");
+        }
+        assert!(!scene.printed(&["status"]).contains("missing"), "{gone:?}");
+        let next = scene.said(&["sync"]);
+        assert!(
+            next.contains("the live tree was not compared"),
+            "{gone:?}: {next}"
+        );
+    }
+}
+
+#[test]
+fn a_hosts_node_that_grew() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let version = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let data = |bytes: usize| {
+        format!(
+            "{{\"version\":\"{version}\",\"notes\":\"{}\"}}",
+            "x".repeat(bytes)
+        )
+    };
+    scene.session.set("/hosts", data(70_000).as_bytes());
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    error[TK1136]: /hosts has 70065 bytes, more than 65536
+    hint: every step writes all of it: move what isn't the hosts' to another znode
+    ");
+    scene.session.set("/hosts", data(60_000).as_bytes());
+    scene.said(&["sync"]);
+}
+
+/// Each link by itself would cost a read, and a thousand hosts nearly a minute.
+#[test]
+fn hosts_that_link_to_one_version_cost_one_read() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    for number in 0..40 {
+        let host = format!("/hosts/web-{number}");
+        scene.session.create(&host, br#"{"version =>":"/hosts version"}"#);
+    }
+    let status = scene.treekeeper.run(&["status", "-vv"]).expect(0);
+    let reads = status.stderr.matches("zookeeper: reading ").count();
+    assert!((1..20).contains(&reads), "{}", status.stderr);
+}

@@ -1,0 +1,69 @@
+//! What the process takes from its system, and what it leaves there.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+#[test]
+fn too_few_open_files_are_said_before_anything_begins() {
+    let treekeeper = Treekeeper::offline();
+    let binary = treekeeper.command(&[]).get_program().to_owned();
+    for files in ["6", "9", "12", "40"] {
+        let mut shell = Command::new("sh");
+        let script = "ulimit -n \"$1\" && exec \"$2\" -z 127.0.0.1:1 status";
+        let output = shell
+            .args(["-c", script, "sh", files])
+            .arg(&binary)
+            .output()
+            .expect("a shell");
+        assert_eq!(output.status.code(), Some(1), "{files}");
+        let said = String::from_utf8_lossy(&output.stderr);
+        let expected = format!("error: only {files} files may be open at once, 64 are needed\nhint: ");
+        assert!(said.starts_with(&expected), "{said}");
+    }
+}
+
+/// A core dump would hold the credentials.
+#[test]
+fn no_core_is_dumped() {
+    let treekeeper = Treekeeper::offline();
+    let mut server = Foreground::start(&treekeeper, &["dev-server", "--listen", "127.0.0.1:0"]);
+    server.line_with("memkeeper serves");
+    let limits = fs::read_to_string(format!("/proc/{}/limits", server.id())).expect("Linux");
+    let core = limits
+        .lines()
+        .find(|line| line.starts_with("Max core file size"))
+        .expect("a limit");
+    assert_eq!(core.split_whitespace().nth(4), Some("0"), "{core}");
+}
+
+#[test]
+fn files_with_secrets_are_private_or_are_reported() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  password = 'hunter2'\n")]);
+    let export = scene.treekeeper.home().join("a.zk");
+    scene.said(&["export", "/a", "--output", export.to_str().expect("UTF-8")]);
+    let mode = |path: &std::path::Path| fs::metadata(path).expect("it is there").permissions().mode() & 0o777;
+    assert_eq!(mode(&export), 0o600);
+    let digest = scene.treekeeper.file("digest", "ann:secret");
+    fs::set_permissions(&digest, fs::Permissions::from_mode(0o644)).expect("its own file");
+    scene.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
+    let said = scene.said(&["get", "/a"]);
+    let said = said.replace(&scene.treekeeper.home().display().to_string(), "HOME");
+    assert_snapshot!(said, @"warning: others can read HOME/digest, which holds a secret: `chmod 600 HOME/digest`");
+    // The secret itself, in place of where it is kept.
+    for place in [
+        "file = 'ann:secret'",
+        "env = 'ann:secret'",
+        "file = '/ann:secret/x'",
+    ] {
+        scene.configure(&format!("[auth]\ndigest = {{ {place} }}\n"));
+        let refused = scene.refusal(&["get", "/a"], 1);
+        assert!(!refused.contains("secret"), "{refused}");
+    }
+}

@@ -1,0 +1,188 @@
+//! Rollouts: canaries deploy first, and no more hosts at once than are allowed.
+
+use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
+
+use super::agent_crashes::{expire, owner};
+use super::machine::{configured, host};
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+/// Starts the agent of a host that deploys by this script.
+fn agent(scene: &Scene, name: &str, script: &str, more: &str) -> (Treekeeper, Foreground) {
+    let keys = format!("session_timeout = '1s'\ndeploy = ['/bin/sh', '-c', '''{script}''']\n{more}");
+    let treekeeper = configured(scene, name, &keys);
+    let agent = Foreground::start(&treekeeper, &["agent"]);
+    (treekeeper, agent)
+}
+
+#[test]
+fn the_others_deploy_a_version_once_the_canary_runs_it() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    scene.configure("[hosts]\ncanary = ['web-1']\n");
+    let first = scene.session.json("/hosts")["version"].clone();
+    // It deploys the second version once there is a file `go`.
+    let script = format!(
+        "until [ \"$TREEKEEPER_VERSION\" = {} ] || [ -e go ]; do sleep 0.05; done",
+        first.as_str().expect("a commit")
+    );
+    let (canary, _canary_agent) = agent(&scene, "web-1", &script, "");
+    let (_other, _other_agent) = agent(&scene, "web-2", "true", "");
+    for name in ["web-1", "web-2"] {
+        wait("the first version", || host(&scene, name)["version"] == first);
+    }
+    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.said(&["sync"]);
+    wait("the other to wait", || {
+        host(&scene, "web-2")["state"] == "waiting"
+    });
+    wait("the canary to deploy", || {
+        host(&scene, "web-1")["state"] == "deploying"
+    });
+    assert_snapshot!(scene.printed(&["hosts"]), @"
+    0 of 2 hosts converged.
+    Rollout: first the canary web-1, then 1 other host.
+    host   role  version       state
+    web-1  -     <first short>  deploying, 1 commit behind
+    web-2  -     <first short>  waiting, 1 commit behind
+    ");
+    assert_snapshot!(scene.printed(&["status"]), @"
+    Converging: 0 of 2 hosts at <second short>.
+    version   <second>
+    deployed  <second short> by MACHINE at TIME
+    drift     none
+    branch    is deployed, as of 0s ago (--fetch asks git)
+    lock      free
+    rollout   first the canary web-1, then 1 other host
+    host      web-1  <first short>  behind
+    host      web-2  <first short>  behind
+    ");
+    std::fs::write(canary.home().join("run/go"), "").expect("it can be written");
+    for name in ["web-1", "web-2"] {
+        wait("the second version", || {
+            host(&scene, name)["version"] == second.as_str()
+        });
+    }
+    drop(_canary_agent);
+    wait("the canary to be gone", || host(&scene, "web-1").is_null());
+    // Who comes later gets what the others have.
+    let (_late, _late_agent) = agent(&scene, "web-3", "true", "");
+    wait("the late host", || {
+        host(&scene, "web-3")["version"] == second.as_str()
+    });
+    // Without a canary nobody knows whether a version is good.
+    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    INFO VCS Version: <third>
+    INFO ZK Version: <second>
+    refused[TK1018]: no canary is there: web-1
+    hint: start the agent of one, or name others as `canary` in [hosts]; `treekeeper sync --force` deploys on all hosts at once
+    ");
+}
+
+#[test]
+fn a_canary_that_is_removed_holds_up_nobody() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    scene.configure("[hosts]\ncanary = ['web-1']\n");
+    let (_canary, canary_agent) = agent(&scene, "web-1", "test ! -e hang || sleep 60", "");
+    let (_other, _other_agent) = agent(&scene, "web-2", "true", "");
+    let first = scene.session.json("/hosts")["version"].clone();
+    for name in ["web-1", "web-2"] {
+        wait("the first version", || host(&scene, name)["version"] == first);
+    }
+    std::fs::write(_canary.home().join("run/hang"), "").expect("it can be written");
+    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.said(&["sync"]);
+    wait("the other to wait", || {
+        host(&scene, "web-2")["state"] == "waiting"
+    });
+    drop(canary_agent);
+    wait("the canary to be gone", || host(&scene, "web-1").is_null());
+    assert_eq!(host(&scene, "web-2")["version"], first);
+    scene.said(&["hosts", "remove", "web-1"]);
+    wait("the other to deploy", || {
+        host(&scene, "web-2")["version"] == second.as_str()
+    });
+}
+
+#[test]
+fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let first = scene.session.json("/hosts")["version"].clone();
+    let place = scene.treekeeper.home().join("alone");
+    // It fails unless it is alone.
+    let alone = format!("mkdir '{0}' && sleep 0.2 && rmdir '{0}'", place.display());
+    let limit = "max_parallel = 1";
+    let agents: Vec<_> = ["a", "b", "c"]
+        .map(|name| agent(&scene, name, &alone, limit))
+        .into();
+    for name in ["a", "b", "c"] {
+        wait("the first version", || host(&scene, name)["version"] == first);
+    }
+    drop(agents);
+    wait("the hosts to be gone", || {
+        scene.session.children("/hosts").is_empty()
+    });
+    // It hangs until there is a file `go`.
+    let (machine, hanging) = agent(&scene, "a", "[ -e go ] || sleep 20", limit);
+    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    wait("the slot to be taken", || {
+        scene.session.exists("/treekeeper/slots/0")
+    });
+    let (_next, _next_agent) = agent(&scene, "b", "true", limit);
+    wait("the next to wait", || host(&scene, "b")["state"] == "waiting");
+    hanging.signal("-KILL");
+    scene.treekeeper.run(&["sync", "--force"]).expect(0);
+    wait("the host to be gone", || host(&scene, "a").is_null());
+    assert_eq!(scene.session.json("/treekeeper/slots/0")["host"], "a");
+    // The next agent of the killed one's host frees the slot; of a host that is gone for good, a person does.
+    std::fs::write(machine.home().join("run/go"), "").expect("it can be written");
+    let again = Foreground::start(&machine, &["agent"]);
+    for name in ["a", "b"] {
+        wait("the next to deploy", || {
+            host(&scene, name)["version"] == second.as_str()
+        });
+    }
+    drop(again);
+}
+
+#[test]
+fn the_slot_of_a_host_that_is_gone_is_freed_by_a_person_or_by_time() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    scene.session.create("/treekeeper/roster", b"{}");
+    scene.session.create("/treekeeper/roster/gone", b"{}");
+    scene.session.create("/treekeeper/slots", b"{}");
+    let slot = |seconds| format!("{{\"host\":\"gone\",\"seconds\":{seconds}}}");
+    scene.session.create("/treekeeper/slots/0", slot(600).as_bytes());
+    let (_a, _a_agent) = agent(&scene, "a", "true", "max_parallel = 1");
+    wait("it to wait", || host(&scene, "a")["state"] == "waiting");
+    scene.said(&["hosts", "remove", "gone"]);
+    wait("it to deploy", || host(&scene, "a")["version"] == version);
+    wait("the slot to be free", || {
+        scene.session.children("/treekeeper/slots").is_empty()
+    });
+    scene.session.create("/treekeeper/slots/0", slot(1).as_bytes());
+    let (_b, _b_agent) = agent(&scene, "b", "true", "max_parallel = 1");
+    wait("the other to deploy", || host(&scene, "b")["version"] == version);
+}
+
+#[test]
+fn a_host_that_loses_its_session_keeps_its_slot_until_its_deploy_ends() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    let limit = "max_parallel = 1";
+    let (first, _first_agent) = agent(&scene, "a", "until [ -e go ]; do sleep 0.05; done", limit);
+    wait("it to deploy", || host(&scene, "a")["state"] == "deploying");
+    let (_second, _second_agent) = agent(&scene, "b", "true", limit);
+    wait("the other to wait", || host(&scene, "b")["state"] == "waiting");
+    let session = owner(&scene, "a");
+    expire(&scene, &first);
+    wait("the end of the session", || owner(&scene, "a") != session);
+    assert_eq!(scene.session.json("/treekeeper/slots/0")["host"], "a");
+    std::fs::write(first.home().join("run/go"), "").expect("it can be written");
+    for name in ["a", "b"] {
+        wait("the version", || host(&scene, name)["version"] == version);
+    }
+}

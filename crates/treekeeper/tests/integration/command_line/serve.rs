@@ -1,0 +1,336 @@
+//! `serve`: a push goes live, drift is reported, machines can ask, and nobody else can do anything.
+
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use serde_json::Value;
+use treekeeper_testkit::http;
+use treekeeper_testkit::proxy::relay::Relay;
+use treekeeper_testkit::repository::Repository;
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::foreground::Foreground;
+use crate::support::other_client::OtherClient;
+use crate::support::server::Server;
+use crate::support::treekeeper::Treekeeper;
+
+/// The secret of webhooks.
+pub const SECRET: &str = "correct horse battery staple";
+/// So rare that only a webhook or the first look can be what a test saw.
+pub const RARELY: &str = "1h";
+
+/// A repository, a cluster, and a configuration with the secret of webhooks.
+pub struct Desk {
+    /// Where the cluster is.
+    pub connect: String,
+    pub repository: Repository,
+    pub session: OtherClient,
+    pub treekeeper: Treekeeper,
+}
+
+impl Desk {
+    /// Returns a desk with one commit that nobody has deployed.
+    pub fn new() -> Desk {
+        Desk::with_secret(SECRET)
+    }
+
+    /// Returns a desk whose webhooks have another secret.
+    pub fn with_secret(secret: &str) -> Desk {
+        Desk::configured(secret, |_| String::new())
+    }
+
+    /// Returns a desk with more configuration, whose files can be written before.
+    pub fn configured(secret: &str, more: impl FnOnce(&Treekeeper) -> String) -> Desk {
+        let connect = Server::shared().chroot();
+        let repository = Repository::new();
+        repository.commit(&[("app.zk", "/app\n  n = 1\n")]);
+        let treekeeper = Treekeeper::new(&connect, repository.path());
+        let secret = treekeeper.file("hook-secret", secret).display().to_string();
+        let more = more(&treekeeper);
+        let config = format!("{more}\n[webhook]\nsecret = {{ file = {secret:?} }}\n");
+        let config = treekeeper.file("treekeeper.toml", config).display().to_string();
+        Desk {
+            session: OtherClient::connect(&connect),
+            connect,
+            treekeeper: treekeeper.with(&["--config", &config]),
+            repository,
+        }
+    }
+
+    /// Starts a daemon and returns it with its address.
+    pub fn serve(&self, arguments: &[&str]) -> (Foreground, String) {
+        let all = [&["serve", "--listen", "127.0.0.1:0"], arguments].concat();
+        let mut daemon = Foreground::start_with_messages(&self.treekeeper, &all);
+        let line = daemon.line_with("treekeeper serves http://");
+        let address = line.rsplit('/').next().expect("an address").to_owned();
+        (daemon, address)
+    }
+
+    pub fn version(&self) -> String {
+        let hosts = self.session.try_get("/hosts");
+        hosts.map_or(String::new(), |(data, _)| {
+            String::from_utf8_lossy(&data).into_owned()
+        })
+    }
+
+    pub fn wait_for(&self, commit: &str) {
+        wait("the commit to be deployed", || self.version().contains(commit));
+    }
+}
+
+/// Sends a request and returns the status and the body of the answer.
+pub fn request(address: &str, head: &str, body: &str) -> (u16, String) {
+    http::request(address, head, body).expect("an answer")
+}
+
+/// Sends a request and returns the answer as it comes.
+pub fn exchange(address: &str, head: &str, body: &str) -> String {
+    http::exchange(address, head, body).expect("an answer")
+}
+
+/// Reads a path without a token.
+pub fn get(address: &str, path: &str) -> (u16, String) {
+    request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost"), "")
+}
+
+/// Returns the published state.
+pub fn state(address: &str) -> Value {
+    loop {
+        match get(address, "/api/v1/status") {
+            (200, body) => return serde_json::from_str(&body).expect("JSON"),
+            // Whoever waits for a state asks more often than one peer may.
+            (429, _) => thread::sleep(Duration::from_millis(100)),
+            (status, body) => panic!("{status}: {body}"),
+        }
+    }
+}
+
+#[test]
+fn a_push_goes_live_by_poll_and_by_webhook() {
+    let desk = Desk::new();
+    let (polling, _) = desk.serve(&["--poll", "1s"]);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    desk.wait_for(&commit);
+    polling.signal("-TERM");
+    assert_eq!(polling.finish().0, 0);
+
+    let (daemon, address) = desk.serve(&["--poll", RARELY]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
+    let hook = |secret: &str| {
+        let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {secret}");
+        request(&address, &head, "{}").0
+    };
+    assert_eq!(hook("wrong"), 401);
+    assert_eq!(hook(SECRET), 202);
+    desk.wait_for(&commit);
+    assert_eq!(desk.session.text("/app"), r#"{"n":3}"#);
+    wait("the new state", || state(&address)["commit"] == commit);
+    daemon.signal("-INT");
+    assert_eq!(daemon.finish().0, 0);
+}
+
+#[test]
+fn a_manual_daemon_only_plans() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", "1s", "--sync", "manual"]);
+    wait("the plan", || state(&address)["state"] == "pending");
+    assert_eq!(desk.version(), "");
+    desk.treekeeper.run(&["sync"]).expect(0);
+    wait("the sync of another", || state(&address)["state"] == "in-sync");
+}
+
+#[test]
+fn drift_is_reported_and_left_alone() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", "1s"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.session.set("/app", br#"{"n":99}"#);
+    assert_snapshot!(daemon.line_with("drifted"), @"warning: the tree has drifted: 1 changed, 0 missing, 0 extra");
+    wait("the report", || state(&address)["state"] == "drifted");
+    assert_eq!(state(&address)["drift"]["changed"], 1);
+    let (status, metrics) = get(&address, "/metrics");
+    assert_eq!(status, 200);
+    assert!(metrics.contains("\ntreekeeper_drift_znodes 1\n"), "{metrics}");
+    assert_eq!(desk.session.text("/app"), r#"{"n":99}"#);
+}
+
+/// Nothing but a watch can tell within an hour.
+#[test]
+fn drift_is_seen_when_it_happens_and_healed() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.session.set("/app", br#"{"n":99}"#);
+    wait("the heal", || desk.session.text("/app") == r#"{"n":1}"#);
+    let healed = daemon.line_with("Healed");
+    assert!(healed.contains("1 changed, 0 deleted"), "{healed}");
+    // The same change comes again: it is healed later.
+    desk.session.set("/app", br#"{"n":99}"#);
+    desk.session.create("/app/extra", b"");
+    wait("the other heal", || !desk.session.exists("/app/extra"));
+    assert_eq!(desk.session.text("/app"), r#"{"n":99}"#);
+    wait("the report", || state(&address)["drift"]["changed"] == 1);
+    // The tree is healed before the heal is counted.
+    let counted = "\ntreekeeper_heals_total{outcome=\"applied\"} 2\n";
+    wait("the count", || get(&address, "/metrics").1.contains(counted));
+}
+
+/// What stood before the connection broke has to be asked for again.
+#[test]
+fn drift_is_seen_after_a_broken_connection() {
+    let desk = Desk::new();
+    let connections = Arc::new(Mutex::new(Vec::new()));
+    let accepted = connections.clone();
+    let relay = Relay::start(&desk.connect, move |pair| {
+        accepted.lock().expect("no panic").push(pair.clone());
+        pair.carry(|frame| frame.bytes().to_vec(), |frame| frame.bytes().to_vec());
+    });
+    let through = relay.connect(&desk.connect);
+    let rarely = ["--poll", RARELY, "--rescan", RARELY, "--zookeeper", &through];
+    let (_daemon, address) = desk.serve(&rarely);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    for pair in connections.lock().expect("no panic").drain(..) {
+        pair.close();
+    }
+    wait("the new connection", || {
+        !connections.lock().expect("no panic").is_empty()
+    });
+    // The first change may be seen by the look that follows a broken connection; the others only by watches.
+    for (data, expected) in [(99, "drifted"), (1, "in-sync"), (98, "drifted"), (1, "in-sync")] {
+        desk.session.set("/app", format!("{{\"n\":{data}}}").as_bytes());
+        wait("the change", || state(&address)["state"] == expected);
+    }
+}
+
+/// A commit waits for hosts, and for nothing else.
+#[test]
+fn hosts_that_converge_are_heard() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.session.create("/hosts/one", br#"{"version":"older"}"#);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
+    assert_eq!(request(&address, &head, "{}").0, 202);
+    wait("the refusal", || state(&address)["state"] == "blocked");
+    desk.session.set("/hosts/one", desk.version().as_bytes());
+    desk.wait_for(&commit);
+}
+
+#[test]
+fn neither_the_log_nor_an_answer_shows_a_secret() {
+    let desk = Desk::new();
+    let tree = |value: &str| format!("/app\n  password = 'canary-{value}'\n");
+    desk.repository.commit(&[("app.zk", &tree("one"))]);
+    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", "1s", "--verbose"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.session.set("/app", br#"{"password":"canary-two"}"#);
+    wait("the report", || state(&address)["state"] == "drifted");
+    let answers = [
+        "/api/v1/status",
+        "/api/v1/activity",
+        "/api/v1/plan",
+        "/api/v1/drift",
+        "/metrics",
+        "/readyz",
+    ]
+    .map(|path| get(&address, path).1);
+    let said = daemon.messages_until_ended("-TERM");
+    assert!(said.contains("Synced to") && said.contains("drifted"), "{said}");
+    for text in answers.iter().chain([&said]) {
+        assert!(!text.contains("canary") && !text.contains(SECRET), "{text}");
+    }
+}
+
+#[test]
+fn it_waits_for_a_cluster_and_says_what_is_missing() {
+    let desk = Desk::new();
+    let nobody = ["--zookeeper", "127.0.0.1:1", "--poll", "1s"];
+    let offline = Treekeeper::offline().with(&["--url", &desk.repository.url()]);
+    let all = [&["serve", "--listen", "127.0.0.1:0"], &nobody[..]].concat();
+    let mut daemon = Foreground::start_with_messages(&offline, &all);
+    let line = daemon.line_with("treekeeper serves http://");
+    let address = line.rsplit('/').next().expect("an address").to_owned();
+    daemon.line_with("127.0.0.1:1");
+    assert_eq!(get(&address, "/livez"), (200, "ok\n".to_owned()));
+    wait("the reason", || {
+        get(&address, "/readyz").1.contains("127.0.0.1:1")
+    });
+    assert_eq!(get(&address, "/readyz").0, 503);
+    assert_eq!(state(&address)["state"], "observing");
+}
+
+#[test]
+fn it_starts_without_git_and_comes_up_with_it() {
+    let desk = Desk::new();
+    let away = desk.repository.place("away");
+    std::fs::rename(desk.repository.path(), &away).expect("it is ours");
+    let (mut daemon, address) = desk.serve(&["--poll", "1s"]);
+    daemon.line_with("error[");
+    wait("the reason", || {
+        get(&address, "/readyz")
+            .1
+            .starts_with("git has not answered since ")
+    });
+    let (status, verbose) = get(&address, "/readyz?verbose");
+    assert!(
+        status == 200 && verbose.starts_with("zookeeper: ok\ngit: git has not"),
+        "{verbose}"
+    );
+    std::fs::rename(&away, desk.repository.path()).expect("it is ours");
+    desk.wait_for(&desk.repository.git(&["rev-parse", "HEAD"]));
+    wait("all of it", || {
+        get(&address, "/readyz") == (200, "ok\n".to_owned())
+    });
+}
+
+#[test]
+fn requests_that_are_not_meant_for_it_are_refused() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let elsewhere = "GET /api/v1/status HTTP/1.1\r\nHost: evil.example.com";
+    assert_eq!(request(&address, elsewhere, "").0, 421);
+    assert_eq!(get(&address, "/api/v1/nothing").0, 404);
+    let read = "GET /hooks/git HTTP/1.1\r\nHost: localhost";
+    assert_eq!(request(&address, read, "").0, 405);
+    let unsigned = "POST /hooks/git HTTP/1.1\r\nHost: localhost";
+    assert_eq!(request(&address, unsigned, "{}").0, 401);
+    let long = "x".repeat(1024 * 1024 + 1);
+    assert_eq!(request(&address, unsigned, &long).0, 413);
+}
+
+#[test]
+fn what_can_not_be_served_is_refused_before_it_starts() {
+    let desk = Desk::new();
+    let refused = |arguments: &[&str], status| {
+        let all = [&["serve"], arguments].concat();
+        desk.treekeeper.run(&all).expect(status).stderr
+    };
+    assert_snapshot!(refused(&["--listen", "0.0.0.0:7070"], 64), @"
+    error: other machines can reach 0.0.0.0:7070, and there are no tokens to know people by
+    hint: `treekeeper token new NAME --role admin` makes one; name the file with its line by `tokens` in [serve], or listen at 127.0.0.1
+    ");
+    desk.treekeeper
+        .file("tokens", format!("ada admin {}", "0".repeat(64)));
+    desk.treekeeper
+        .file("wrong", "ada admin tk_0123456789abcdef0123456789abcdef");
+    let reachable = |tokens| ["--listen", "0.0.0.0:7070", "--tokens", tokens];
+    assert_snapshot!(refused(&reachable("tokens"), 64), @"
+    error: other machines can reach 0.0.0.0:7070, and tokens would be sent in the clear
+    hint: name a certificate in [serve.tls], or set `allow_plaintext = true` in [serve] if a proxy has one
+    ");
+    assert_snapshot!(refused(&reachable("wrong"), 1), @"
+    error[TK1110]: wrong:1: a token itself does not belong here, only its SHA-256
+    hint: `treekeeper token new NAME --role viewer` prints a token and its line
+    ");
+    assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is ok.");
+    assert_snapshot!(refused(&["--listen", "somewhere"], 64), @r#"
+    error: cannot listen at "somewhere": this is no address with a port
+    hint: give an address such as 127.0.0.1:7070 or [::1]:0
+    "#);
+    assert_snapshot!(refused(&["--poll", "0s"], 1), @"error[TK1110]: serve.poll and serve.rescan are at least 1s");
+    assert_snapshot!(refused(&["--check"], 0), @"The configuration is ok.");
+}

@@ -1,0 +1,104 @@
+//! `serve` under a service manager: what it reports, how it reads its configuration again, and how it is replaced.
+
+use std::os::unix::net::UnixDatagram;
+use std::time::Duration;
+
+use treekeeper_testkit::waiting::wait;
+
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+const SERVE: [&str; 5] = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
+
+/// Returns everything that was reported up to a line.
+fn reported(socket: &UnixDatagram, last: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut bytes = [0; 4096];
+    while lines.iter().all(|line| line != last) {
+        let length = socket
+            .recv(&mut bytes)
+            .unwrap_or_else(|error| panic!("{error} after {lines:?}"));
+        let text = String::from_utf8_lossy(&bytes[..length]).into_owned();
+        lines.extend(text.lines().map(str::to_owned));
+    }
+    lines
+}
+
+#[test]
+fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
+    let scene = Scene::new();
+    let commit = scene.commit("first", &[("a.zk", "/a\n")]);
+    let path = scene.treekeeper.home().join("notify");
+    let socket = UnixDatagram::bind(&path).unwrap();
+    socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    let config = scene.treekeeper.file("serve.toml", "[serve]\nsync = 'auto'\n");
+    let treekeeper = Treekeeper::new(&scene.connect, scene.repository.path())
+        .with(&["--config", &config.display().to_string()])
+        .with_environment("NOTIFY_SOCKET", &path.display().to_string());
+    let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
+    let state = format!("STATUS=At {}, no hosts.", &commit[..12]);
+    let lines = reported(&socket, &state);
+    let place = |words: &str| lines.iter().position(|line| line.starts_with(words));
+    assert!(place("READY=1").unwrap() < place(&state).unwrap(), "{lines:?}");
+    assert!(place("WATCHDOG=1").is_some(), "{lines:?}");
+
+    daemon.signal("-HUP");
+    let lines = reported(&socket, "READY=1");
+    assert!(lines.iter().any(|line| line == "RELOADING=1"), "{lines:?}");
+    daemon.line_with("The configuration was read again.");
+    std::fs::write(&config, "[serve]\nsync = 'sometimes'\n").unwrap();
+    daemon.signal("-HUP");
+    daemon.line_with("sometimes");
+    daemon.line_with("the one before still counts");
+    let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
+    std::fs::write(&config, "[serve]\nsync = 'auto'\n").unwrap();
+    daemon.signal("-HUP");
+    wait("the sync", || scene.session.text("/hosts").contains(&commit));
+    daemon.signal("-TERM");
+    reported(&socket, "STOPPING=1");
+    assert_eq!(daemon.finish().0, 0);
+}
+
+#[test]
+fn a_service_manager_that_reads_nothing_holds_up_nothing() {
+    let scene = Scene::new();
+    scene.commit("first", &[("a.zk", "/a\n")]);
+    let path = scene.treekeeper.home().join("notify");
+    let _unread = UnixDatagram::bind(&path).unwrap();
+    let treekeeper = scene
+        .treekeeper
+        .with_environment("NOTIFY_SOCKET", &path.display().to_string());
+    let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
+    daemon.line_with("Synced to");
+    // More reports than a socket holds by default, which are 10.
+    for _ in 0..15 {
+        daemon.signal("-HUP");
+        daemon.line_with("The configuration was read again.");
+    }
+    daemon.signal("-TERM");
+    assert_eq!(daemon.finish().0, 0);
+}
+
+#[test]
+fn another_replica_takes_over_when_one_is_killed() {
+    let scene = Scene::new();
+    scene.commit("first", &[("a.zk", "/a\n")]);
+    let start = |name: &str| {
+        let mirror = scene.treekeeper.home().join(name).display().to_string();
+        let all = [
+            &SERVE[..],
+            &["--session-timeout", "2s", "--tree-directory", &mirror],
+        ]
+        .concat();
+        Foreground::start_with_messages(&scene.treekeeper, &all)
+    };
+    let mut first = start("one");
+    first.line_with("Synced to");
+    let mut second = start("two");
+    second.line_with("Another replica leads");
+    let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
+    first.signal("-KILL");
+    second.line_with("This replica leads");
+    wait("the sync", || scene.session.text("/hosts").contains(&commit));
+}

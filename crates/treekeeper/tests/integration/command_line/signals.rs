@@ -1,0 +1,262 @@
+//! SIGINT and SIGTERM: what is being written is finished, nothing is left, and the next sync is announced.
+
+use std::io::Read;
+use std::net::{TcpListener, TcpStream};
+use std::process::Command;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use treekeeper_testkit::waiting;
+
+use super::scene::{Scene, scrubbed};
+use crate::support::leaves::{leaves, text};
+use crate::support::locks::{OtherClientLock, Style};
+use crate::support::scene::{Scene as Faulty, talk};
+use crate::support::treekeeper::{Output, Running, Treekeeper};
+
+/// Much less than a session lives: what is gone by then was given back.
+const SOON: Duration = Duration::from_secs(10);
+
+/// Waits for the end of a run that was signalled.
+fn ended(mut running: Running) -> Output {
+    let status = running.wait(SOON).expect("it ends soon after a signal");
+    running.output(status)
+}
+
+/// Returns the first connection to a server that never answers.
+fn asked(listener: &TcpListener) -> TcpStream {
+    let changed = listener.set_nonblocking(true);
+    changed.expect("a listener can be polled");
+    let mut asked = None;
+    waiting::wait("a connection", || {
+        asked = listener.accept().ok().map(|(stream, _)| stream);
+        asked.is_some()
+    });
+    asked.expect("it was waited for")
+}
+
+/// Returns how many candidates are in the queue of the lock.
+fn candidates(scene: &Scene) -> usize {
+    scene.session.children("/ZktoolsLocks/,hosts").len()
+}
+
+#[test]
+fn whoever_waits_for_the_lock_leaves_the_queue() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.commit("second", &[("a.zk", "/a\n/a2\n")]);
+    scene.treekeeper.run(&["sync", "--force"]).expect(0);
+    scene.commit("next", &[("a.zk", "/a\n/b\n")]);
+    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    let file = scene.treekeeper.file("more.zk", "/c\n").display().to_string();
+    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    lock.hold();
+    for (signal, status, command) in [
+        ("TERM", 143, &["sync"][..]),
+        ("INT", 130, &["apply", "plan.json"]),
+        ("TERM", 143, &["rollback", "1"]),
+        ("INT", 130, &["import", &file]),
+        ("TERM", 143, &["set", "/a", "x=1"]),
+    ] {
+        let running = scene
+            .treekeeper
+            .start(&[command, &["--lock-wait", "600"]].concat());
+        waiting::wait("its candidate", || candidates(&scene) == 2);
+        running.signal(signal);
+        let output = ended(running).expect(status);
+        assert_eq!(candidates(&scene), 1, "{command:?} left its candidate");
+        assert!(
+            output.stderr.contains("interrupted; nothing was written\nhint: "),
+            "{command:?}: {}",
+            output.stderr
+        );
+    }
+    lock.release();
+    scene.treekeeper.run(&["sync"]).expect(0);
+}
+
+#[test]
+fn a_fetch_that_hangs_is_abandoned() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}/r.git", listener.local_addr().unwrap());
+    let treekeeper = Treekeeper::new(&scene.connect, url);
+    let running = treekeeper.start(&["sync"]);
+    let mut git = asked(&listener);
+    running.signal("INT");
+    let output = ended(running).expect(130);
+    assert_snapshot!(output.stderr, @"
+    error[TK1131]: interrupted; nothing was written
+    hint: the next sync starts from the beginning
+    ");
+    git.set_nonblocking(false).unwrap();
+    git.set_read_timeout(Some(SOON)).unwrap();
+    let end = git.read_to_end(&mut Vec::new());
+    assert!(end.is_ok(), "git lives on: {end:?}");
+}
+
+/// A signal that comes while the result is printed cuts nothing off: a program would get half an object, and
+/// nobody would hear what was written.
+#[test]
+fn a_result_is_printed_to_its_end() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let names: String = (0..3000)
+        .map(|number| format!("  /a-name-that-fills-the-pipe-{number}\n"))
+        .collect();
+    scene.commit("many", &[("a.zk", &format!("/a\n{names}"))]);
+    let mut child = scene.treekeeper.command(&["sync", "--json"]).spawn().unwrap();
+    // It is blocked on the rest.
+    let mut first = [0; 1];
+    let mut stdout = child.stdout.take().unwrap();
+    stdout.read_exact(&mut first).unwrap();
+    let signalled = Command::new("kill")
+        .args(["-INT", &child.id().to_string()])
+        .status();
+    assert!(signalled.unwrap().success());
+    let mut rest = String::new();
+    stdout.read_to_string(&mut rest).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let printed: serde_json::Value =
+        serde_json::from_str(&format!("{}{rest}", char::from(first[0]))).unwrap();
+    assert_eq!(printed["outcome"], "applied");
+    assert_eq!(output.status.code(), Some(130));
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(
+        said.ends_with("nothing of it is left to the next sync.\n"),
+        "{said}"
+    );
+}
+
+/// A treekeeper that is killed ends nothing; whoever needs its mirror next does.
+#[test]
+fn the_git_of_a_killed_treekeeper_does_not_hold_the_mirror() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let mirror = scene.treekeeper.home().join("shared-mirror");
+    let mirror = ["--tree-directory", mirror.to_str().unwrap()];
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}/r.git", listener.local_addr().unwrap());
+    let killed = Treekeeper::new(&scene.connect, url).with(&mirror);
+    let running = killed.start(&["sync"]);
+    let mut git = asked(&listener);
+    running.signal("KILL");
+    ended(running);
+    let next = Treekeeper::new(&scene.connect, scene.repository.path()).with(&mirror);
+    let output = ended(next.start(&["sync"])).expect(0);
+    assert!(output.stderr.contains("Already at"), "{}", output.stderr);
+    git.set_nonblocking(false).unwrap();
+    git.set_read_timeout(Some(SOON)).unwrap();
+    let end = git.read_to_end(&mut Vec::new());
+    assert!(end.is_ok(), "git lives on: {end:?}");
+}
+
+#[test]
+fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
+    let scene = Faulty::with_config(
+        "[limits]\nsession_timeout = \"60s\"\ntransaction_bytes = 2000\nbatch_bytes = 2000\n",
+    );
+    let commit = scene.commit(&text(&leaves(12, 10, 1)));
+    scene.proxy.hold(3);
+    let running = scene.start(&[]);
+    scene.proxy.at(3, || running.signal("TERM"));
+    let output = ended(running).expect(143);
+    let last = output.stderr.lines().last().unwrap_or_default();
+    assert_eq!(
+        last, "hint: the next sync repairs it: `treekeeper sync`",
+        "{}",
+        output.stderr
+    );
+    assert!(
+        output
+            .stderr
+            .contains("batches are in the tree, which is marked as incomplete")
+    );
+    assert_eq!(scene.candidates(), Vec::<String>::new());
+    assert_eq!(scene.version(), false);
+    scene.sync(&[]).expect(0);
+    scene.expect_clean(&commit);
+}
+
+#[test]
+fn a_transaction_in_flight_is_finished() {
+    let scene = Faulty::new();
+    let commit = scene.commit("/a\n  x = 1\n");
+    scene.proxy.hold(0);
+    let running = scene.start(&[]);
+    scene.proxy.at(0, || running.signal("TERM"));
+    let output = ended(running).expect(143);
+    scene.expect_clean(&commit);
+    // On a busy machine the signal is heard after that.
+    let said = scrubbed(&talk(&output));
+    let said = said.replace(
+        "warning: the plan was applied, but could not be read back: interrupted\n",
+        "",
+    );
+    assert_snapshot!(said, @"
+    + /a
+    Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction.
+    SIGTERM came when all was done: nothing of it is left to the next sync.
+    ");
+}
+
+#[test]
+fn another_signal_ends_it_at_once() {
+    let scene = Faulty::new();
+    scene.commit("/a\n  x = 1\n");
+    scene.proxy.hold(0);
+    let running = scene.start(&[]);
+    scene.proxy.at(0, || {
+        running.signal("INT");
+        std::thread::sleep(Duration::from_millis(300));
+        assert!(running.is_running(), "it waits for what is in flight");
+        running.signal("INT");
+        let status = running.wait(SOON).expect("it ends at once");
+        assert_eq!(status.code(), Some(130));
+    });
+}
+
+/// `timeout` sends its signal to the process and to its group.
+#[test]
+fn one_signal_that_comes_twice_counts_once() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.commit("next", &[("a.zk", "/a\n/b\n")]);
+    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    lock.hold();
+    let mut command = scene.treekeeper.command(&["sync", "--lock-wait", "600"]);
+    let child = command.spawn().unwrap();
+    waiting::wait("its candidate", || candidates(&scene) == 2);
+    let id = child.id().to_string();
+    let sent = Command::new("kill").args(["-TERM", &id, &id]).status();
+    assert!(sent.unwrap().success());
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(143));
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(
+        said.ends_with("hint: the next sync starts from the beginning\n"),
+        "{said}"
+    );
+    assert_eq!(candidates(&scene), 1);
+}
+
+#[test]
+fn a_command_that_only_reads_ends_too() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let connect = listener.local_addr().unwrap().to_string();
+    let treekeeper = Treekeeper::without_repository(&connect);
+    for command in [
+        &["status"][..],
+        &["tree"],
+        &["stop"],
+        &["get", "/a"],
+        &["history"],
+        &["doctor"],
+    ] {
+        let running = treekeeper.start(command);
+        let _asked = asked(&listener);
+        running.signal("TERM");
+        let output = ended(running).expect(143);
+        assert!(
+            output.stderr.contains("[TK1131]: interrupted"),
+            "{command:?}: {}",
+            output.stderr
+        );
+    }
+}

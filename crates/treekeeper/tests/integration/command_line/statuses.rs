@@ -1,0 +1,98 @@
+//! Commit statuses, as each forge takes them.
+
+use serde_json::{Value, json};
+
+use super::receiver::{Received, Receiver, Reply};
+use super::serve::{Desk, SECRET};
+
+const TOKEN: &str = "canary-of-a-token";
+
+/// Returns a desk whose commits have statuses at this forge.
+fn desk(forge: &str, server: &Receiver) -> Desk {
+    Desk::configured(SECRET, |treekeeper| {
+        let token = treekeeper.file("token", TOKEN).display().to_string();
+        format!(
+            "cluster = 'production'\n[commit_status]\nforge = {forge:?}\nurl = {:?}\nrepository = 'acme/trees'\n\
+             token = {{ file = {token:?} }}\n",
+            server.url
+        )
+    })
+}
+
+/// Returns the state and the description of a status.
+fn state(request: &Received) -> (Value, Value) {
+    let body = request.json();
+    (body["state"].clone(), body["description"].clone())
+}
+
+#[test]
+fn every_forge_gets_a_status_in_its_way() {
+    let said = |forge: &str, expected: Value, path: &str, header: (&str, String)| {
+        let server = Receiver::start(&[Reply::Status(201)]);
+        let desk = desk(forge, &server);
+        let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
+        let request = server.wait_for(1).remove(0);
+        let commit = desk.version();
+        let commit = commit.split('"').nth(3).expect("a version");
+        let text = request.text.replace(commit, "COMMIT");
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), expected, "{forge}");
+        let line = request.line.replace(commit, "COMMIT");
+        assert_eq!(line, format!("POST {path} HTTP/1.1"));
+        assert_eq!(request.header(header.0), header.1);
+        let said = daemon.messages_until_ended("-TERM");
+        assert!(!said.contains("canary"), "{said}");
+    };
+    let context = "treekeeper/production";
+    let of_github = json!({"state": "success", "context": context, "description": "Deployed."});
+    let bearer = || ("authorization", format!("Bearer {TOKEN}"));
+    said(
+        "github",
+        of_github.clone(),
+        "/repos/acme/trees/statuses/COMMIT",
+        bearer(),
+    );
+    let token = ("authorization", format!("token {TOKEN}"));
+    said(
+        "forgejo",
+        of_github,
+        "/api/v1/repos/acme/trees/statuses/COMMIT",
+        token,
+    );
+    said(
+        "gitlab",
+        json!({"state": "success", "name": context, "description": "Deployed."}),
+        "/api/v4/projects/acme%2Ftrees/statuses/COMMIT",
+        ("private-token", TOKEN.to_owned()),
+    );
+    said(
+        "bitbucket",
+        json!({
+            "state": "SUCCESSFUL", "key": context, "name": context, "description": "Deployed.",
+            "url": "https://bitbucket.org/acme/trees/commits/COMMIT"
+        }),
+        "/2.0/repositories/acme/trees/commit/COMMIT/statuses/build",
+        bearer(),
+    );
+}
+
+#[test]
+fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
+    // One that is refused alone, as GitLab refuses a status that it has, and one that is answered later.
+    let replies = [Reply::Status(400), Reply::Status(500), Reply::Status(201)];
+    let server = Receiver::start(&replies);
+    let desk = desk("github", &server);
+    let (_daemon, _) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    server.wait_for(1);
+    desk.session.create("/hosts/one", desk.version().as_bytes());
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    desk.wait_for(&commit);
+    let pending = (json!("pending"), json!("Deployed; hosts are on their way."));
+    let last = |count: usize| state(&server.wait_for(count)[count - 1]);
+    assert_eq!(last(3), pending);
+    desk.session.set("/hosts/one", desk.version().as_bytes());
+    assert_eq!(last(4), (json!("success"), json!("Deployed, and on all hosts.")));
+    desk.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
+    let (state, why) = last(5);
+    assert_eq!(state, "failure");
+    assert!(why.as_str().is_some_and(|why| why.contains("app.zk:2")), "{why}");
+}

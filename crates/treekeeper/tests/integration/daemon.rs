@@ -1,0 +1,428 @@
+//! Daemons of one cluster in this process: orders, replicas and pauses, without a server in between.
+
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use tokio_util::sync::CancellationToken;
+use treekeeper::app::config::Overrides;
+use treekeeper::app::settings::Settings as Configuration;
+use treekeeper::controller::{Daemon, Handle, Hold, Order, Settings, What};
+use treekeeper_core::model::ZnodePath;
+use treekeeper_core::operation::Timestamp;
+use treekeeper_core::reconciler::requests::order_name;
+use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
+use treekeeper_core::report::daemon::DaemonReport;
+use treekeeper_testkit::proxy::Proxy;
+use treekeeper_testkit::waiting;
+use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};
+
+use crate::support::locks::{OtherClientLock, Style};
+use crate::support::other_client::wait;
+use crate::support::scene::Scene;
+
+/// Waits for the lock for as long as a test may take.
+const PATIENT: &str = "lock_wait = \"80s\"\n[limits]\nsession_timeout = \"60s\"\n";
+/// Deploys nothing by itself.
+const MANUAL: Schedule = Schedule {
+    syncing: Syncing::Manual,
+    ..RARELY
+};
+/// Reverts what others change.
+const HEALING: Schedule = Schedule {
+    drift: Drift::Heal,
+    ..RARELY
+};
+/// Only what happens can be what a test saw.
+const RARELY: Schedule = Schedule {
+    syncing: Syncing::Auto,
+    drift: Drift::Report,
+    poll: Duration::from_secs(3_600),
+    rescan: Duration::from_secs(3_600),
+    stale_max: Duration::from_secs(3_600),
+};
+
+/// A running daemon; it ends when this is dropped.
+struct Replica {
+    handle: Handle,
+    cancel: CancellationToken,
+    running: Option<JoinHandle<()>>,
+}
+
+impl Replica {
+    fn start(scene: &Scene, name: &str, schedule: Schedule) -> Replica {
+        Replica::start_at(scene, &scene.connect, name, schedule)
+    }
+
+    fn start_at(scene: &Scene, connect: &str, name: &str, schedule: Schedule) -> Replica {
+        let file = scene.treekeeper.file("daemon.toml", PATIENT);
+        let configuration = Configuration::read(&Overrides {
+            config: Some(file),
+            zookeeper: Some(connect.to_owned()),
+            url: Some(scene.repository.url()),
+            tree_directory: Some(scene.repository.place(name)),
+            ..Overrides::default()
+        });
+        let configuration = configuration.unwrap();
+        let connection = configuration.connection().unwrap();
+        let settings = Settings {
+            syncer: configuration.syncer(connection, None, name.to_owned()).unwrap(),
+            repository: configuration.repository().unwrap(),
+            schedule,
+        };
+        let (daemon, handle, _) = Daemon::new(settings);
+        let cancel = CancellationToken::new();
+        let ending = cancel.clone();
+        // Without optimization an operation needs more than a thread of a test has.
+        let thread = std::thread::Builder::new().stack_size(32 << 20);
+        let running = thread.spawn(move || wait(daemon.run(&ending)));
+        Replica {
+            handle,
+            cancel,
+            running: Some(running.unwrap()),
+        }
+    }
+
+    fn report(&self) -> DaemonReport {
+        self.handle.snapshot().report
+    }
+
+    fn wait_for(&self, state: &str) {
+        waiting::wait(state, || self.report().state.as_str() == state);
+    }
+
+    /// Gives an order, and returns its id, or why it is refused.
+    fn order(&self, what: What) -> Result<String, String> {
+        let taken = wait(self.handle.order(by_jim(what)));
+        let id = taken.map_err(|problem| problem.to_string())?;
+        Ok(id.as_str().to_owned())
+    }
+
+    /// Returns the activities, with commits replaced by one word.
+    fn said(&self, commits: &[&String]) -> String {
+        let activities = self.handle.activity().activities;
+        let text: Vec<String> = activities.into_iter().map(|activity| activity.text).collect();
+        let text = text.join("\n");
+        let replaced = |text: String, commit: &&String| {
+            text.replace(commit.as_str(), "COMMIT")
+                .replace(&commit[..12], "COMMIT")
+        };
+        commits.iter().fold(text, replaced)
+    }
+
+    fn end(&mut self) {
+        self.cancel.cancel();
+        if let Some(running) = self.running.take() {
+            running.join().unwrap();
+        }
+    }
+}
+
+impl Drop for Replica {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+fn by_jim(what: What) -> Order {
+    Order {
+        what,
+        by: "jim".to_owned(),
+        reason: None,
+    }
+}
+
+fn in_an_hour() -> Timestamp {
+    Timestamp::now() + Duration::from_secs(3_600)
+}
+
+const RESUME: What = What::Resume {
+    version: None,
+    force: false,
+};
+
+/// S5: an abort waits for nothing that it aborts.
+#[test]
+fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
+    let scene = Scene::new();
+    let first = scene.deploy("/a\n  x = 1\n");
+    let mut other = OtherClientLock::new(Style::Zktools, &scene.connect);
+    other.hold();
+    let second = scene.commit("/a\n  x = 2\n");
+    let replica = Replica::start(&scene, "one", RARELY);
+    waiting::wait("the sync to wait for the lock", || scene.candidates().len() == 2);
+    replica.order(What::Stop).unwrap();
+    assert_eq!(scene.version(), serde_json::Value::Null);
+    replica.order(RESUME).unwrap();
+    assert_eq!(scene.version(), first);
+    replica.order(What::Abort).unwrap();
+    waiting::wait("the sync to end", || scene.candidates().len() == 1);
+    other.release();
+    assert_eq!(
+        replica.order(RESUME).unwrap_err(),
+        format!("the cluster is neither stopped nor paused: its version is {first}")
+    );
+    // An aborted sync is not begun again by itself, and what a person asks for is done.
+    replica.order(What::Sync { force: false }).unwrap();
+    waiting::wait("the sync", || scene.version() == second);
+    replica.wait_for("in-sync");
+    assert_snapshot!(replica.said(&[&first, &second]), @"
+    Stop: ALL STOP: no host deploys and no sync runs.
+    Resumed: hosts should run COMMIT.
+    Abort: the running operation ends.
+    Interrupted; nothing was written.
+    Resume: the cluster is neither stopped nor paused: its version is COMMIT.
+    Sync: given to the leader.
+    Sync: begins.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+}
+
+#[test]
+fn one_replica_leads_and_the_next_takes_over() {
+    let scene = Scene::new();
+    let first = scene.commit("/a\n  x = 1\n");
+    let mut leader = Replica::start(&scene, "one", RARELY);
+    leader.wait_for("in-sync");
+    let standby = Replica::start(&scene, "two", RARELY);
+    standby.wait_for("standby");
+    assert_eq!(standby.report().leader.as_deref(), Some("one"));
+    assert!(leader.handle.snapshot().is_leader && !standby.handle.snapshot().is_leader);
+    // A hook reaches the leader through whichever replica hears it.
+    let second = scene.commit("/a\n  x = 2\n");
+    standby.handle.hook();
+    waiting::wait("the deployment", || scene.version() == second);
+    waiting::wait("the news", || standby.report().commit.as_ref() == Some(&second));
+    standby.wait_for("standby");
+    // Whoever becomes the leader looks at git at once.
+    let third = scene.commit("/a\n  x = 3\n");
+    leader.end();
+    waiting::wait("the news", || standby.report().commit.as_ref() == Some(&third));
+    standby.wait_for("in-sync");
+    assert_snapshot!(standby.said(&[&first, &second, &third]), @"
+    Another replica leads.
+    The tree is as deployed.
+    This replica leads.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+}
+
+#[test]
+fn a_leader_that_loses_its_candidate_stands_by() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n");
+    let one = Replica::start(&scene, "one", RARELY);
+    one.wait_for("in-sync");
+    let two = Replica::start(&scene, "two", RARELY);
+    two.wait_for("standby");
+    let candidates = || scene.session.children("/treekeeper/leader");
+    let first = candidates()
+        .into_iter()
+        .min_by_key(|name| name.rsplit('-').next().map(str::to_owned));
+    scene
+        .session
+        .delete(&format!("/treekeeper/leader/{}", first.unwrap()));
+    two.wait_for("in-sync");
+    one.wait_for("standby");
+    assert_eq!(candidates().len(), 2);
+}
+
+#[test]
+fn a_standby_gives_orders_to_the_leader() {
+    let scene = Scene::new();
+    let first = scene.deploy("/a\n  x = 1\n");
+    let leader = Replica::start(&scene, "one", MANUAL);
+    leader.wait_for("in-sync");
+    let standby = Replica::start(&scene, "two", MANUAL);
+    standby.wait_for("standby");
+    let second = scene.commit("/a\n  x = 2\n");
+    standby.order(What::Sync { force: false }).unwrap();
+    waiting::wait("the sync", || scene.version() == second);
+    let back = What::Rollback {
+        target: "1".to_owned(),
+        force: false,
+    };
+    standby.order(back).unwrap();
+    waiting::wait("the rollback", || scene.version() == first);
+    waiting::wait("orders to be forgotten", || {
+        scene.session.children("/treekeeper/requests").is_empty()
+    });
+    assert_snapshot!(leader.said(&[&first, &second]), @"
+    The tree is as deployed.
+    Sync: begins.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Rollback to 1: begins.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
+    assert_snapshot!(scene.direct.stdout(&["history"]).matches(" jim").count(), @"2");
+}
+
+#[test]
+fn what_is_paused_waits_and_what_is_ordered_does_not() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n/b\n  x = 1\n");
+    let replica = Replica::start(&scene, "one", HEALING);
+    replica.wait_for("in-sync");
+    let pause = |hold| replica.order(What::Pause(hold)).unwrap();
+    pause(Hold::Hosts);
+    replica.wait_for("paused");
+    scene.write("/b", "{\"x\":8}");
+    waiting::wait("the drift", || replica.report().drift.is_found());
+    assert_eq!(scene.version(), false);
+    replica.order(RESUME).unwrap();
+    waiting::wait("the heal", || scene.tree("/b") == "/b {\"x\":1}\n");
+    pause(Hold::Sync { until: in_an_hour() });
+    pause(Hold::Heal {
+        path: Some(ZnodePath::fixed("/a")),
+        until: in_an_hour(),
+    });
+    replica.wait_for("paused");
+    scene.write("/a", "{\"x\":9}");
+    scene.write("/b", "{\"x\":9}");
+    waiting::wait("the heal of the other", || scene.tree("/b") == "/b {\"x\":1}\n");
+    assert_eq!(scene.tree("/a"), "/a {\"x\":9}\n");
+    replica.order(What::Heal { path: None }).unwrap();
+    waiting::wait("the heal that was ordered", || {
+        scene.tree("/a") == "/a {\"x\":1}\n"
+    });
+
+    let commit = scene.commit("/a\n  x = 2\n/b\n  x = 1\n");
+    replica.handle.hook();
+    waiting::wait("the plan", || replica.report().target.as_ref() == Some(&commit));
+    assert_ne!(scene.version(), commit);
+    pause(Hold::Sync {
+        until: Timestamp::now(),
+    });
+    waiting::wait("the sync", || scene.version() == commit);
+}
+
+/// S7: who reverts the same change again and again is no less of a nuisance for being several.
+#[test]
+fn the_next_leader_goes_on_counting_heals() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n");
+    let mut leader = Replica::start(&scene, "one", HEALING);
+    leader.wait_for("in-sync");
+    scene.write("/a", "{\"x\":9}");
+    waiting::wait("the heal", || scene.tree("/a") == "/a {\"x\":1}\n");
+    leader.end();
+    let next = Replica::start(&scene, "two", HEALING);
+    next.wait_for("in-sync");
+    scene.write("/a", "{\"x\":9}");
+    waiting::wait("the drift", || next.report().drift.is_found());
+    assert_eq!(scene.tree("/a"), "/a {\"x\":9}\n", "it is not due yet");
+    next.order(What::Heal { path: None }).unwrap();
+    waiting::wait("the heal that was ordered", || {
+        scene.tree("/a") == "/a {\"x\":1}\n"
+    });
+}
+
+#[test]
+fn a_service_that_registers_is_read_alone() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n");
+    let proxy = Proxy::start(&scene.connect);
+    let replica = Replica::start_at(&scene, &proxy.connect(&scene.connect), "one", RARELY);
+    replica.wait_for("in-sync");
+    let listings_after = |service: usize| {
+        let reads = proxy.frames(MULTI_READ);
+        scene
+            .session
+            .create_ephemeral(&format!("/a/service-{service}"), b"");
+        waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
+        proxy.frames(GET_CHILDREN)
+    };
+    // The daemon may still be busy with its start. A reading of the cluster lists the lock's queue within a few multi-reads.
+    let mut listings = Vec::new();
+    let is_quiet = (0..30).map(listings_after).any(|count| {
+        listings.push(count);
+        listings.ends_with(&[count; 7])
+    });
+    assert!(is_quiet && listings.last() > Some(&0), "{listings:?}");
+    assert_eq!(replica.report().state.as_str(), "in-sync");
+}
+
+/// S2: what comes while the daemon works is not forgotten.
+#[test]
+fn a_push_that_comes_while_the_daemon_works_is_deployed() {
+    let scene = Scene::new();
+    scene.commit("/a\n  x = 1\n");
+    scene.proxy.hold(0);
+    let replica = Replica::start_at(&scene, &scene.proxy.connect(&scene.connect), "one", RARELY);
+    let mut second = String::new();
+    scene.proxy.at(0, || {
+        second = scene.commit("/a\n  x = 2\n");
+        replica.handle.hook();
+    });
+    waiting::wait("the push", || scene.version() == second);
+    replica.wait_for("in-sync");
+}
+
+/// S8: whatever is published names the commit, the version and the transaction of one moment, whoever deploys.
+#[test]
+fn what_is_published_is_of_one_reading() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 0\n");
+    let replica = Replica::start(&scene, "one", RARELY);
+    replica.wait_for("in-sync");
+    let named = || (scene.version(), scene.stat("/hosts").mzxid);
+    let mut deployed = BTreeMap::from([(named().0.to_string(), named().1)]);
+    let over = AtomicBool::new(false);
+    let published = std::thread::scope(|scope| {
+        let reading = scope.spawn(|| {
+            let mut published = Vec::new();
+            while !over.load(Ordering::Relaxed) && published.len() < 100_000 {
+                published.push(replica.report());
+                std::thread::sleep(Duration::from_millis(1));
+            }
+            published
+        });
+        for number in 1..=6 {
+            let commit = scene.commit(&format!("/a\n  x = {number}\n"));
+            match number % 2 {
+                0 => replica.handle.hook(),
+                _ => drop(scene.direct.run(&["sync"])),
+            }
+            waiting::wait("the deployment", || scene.version() == commit);
+            deployed.insert(named().0.to_string(), named().1);
+            waiting::wait("the news", || replica.report().commit.as_ref() == Some(&commit));
+        }
+        over.store(true, Ordering::Relaxed);
+        reading.join().unwrap()
+    });
+    for report in published {
+        let version = serde_json::to_string(&report.version).unwrap();
+        assert_eq!(report.version, report.commit, "{report:?}");
+        assert_eq!(report.zxid.as_ref(), deployed.get(&version), "{report:?}");
+    }
+}
+
+/// A leader may die between carrying out an order and forgetting it.
+#[test]
+fn an_order_is_carried_out_once_whoever_dies() {
+    let scene = Scene::new();
+    scene.deploy("/a\n  x = 1\n");
+    let second = scene.deploy("/a\n  x = 2\n");
+    scene.deploy("/a\n  x = 3\n");
+    let mut leader = Replica::start(&scene, "one", MANUAL);
+    leader.wait_for("in-sync");
+    let back = || What::Rollback {
+        target: "1".to_owned(),
+        force: false,
+    };
+    let id = leader.order(back()).unwrap();
+    let is_forgotten = || scene.session.children("/treekeeper/requests").is_empty();
+    waiting::wait("the rollback", || scene.version() == second && is_forgotten());
+    leader.end();
+    let order = serde_json::to_vec(&by_jim(back())).unwrap();
+    let path = format!("/treekeeper/requests/{}", order_name(&id));
+    scene.session.create(&path, &order);
+    let next = Replica::start(&scene, "two", MANUAL);
+    waiting::wait("the order to be forgotten", is_forgotten);
+    next.wait_for("pending");
+    assert_eq!(scene.version(), second);
+}

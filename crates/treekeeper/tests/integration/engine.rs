@@ -1,0 +1,259 @@
+//! The engine in a long-lived process: one session carries one operation after the other, and a cancelled
+//! operation releases the lock at the next gap, with nothing half applied.
+
+#![allow(clippy::unwrap_used)]
+
+use std::thread;
+
+use insta::assert_snapshot;
+use tokio_util::sync::CancellationToken;
+use treekeeper::app::request::SyncRequest;
+use treekeeper::app::settings::Settings;
+use treekeeper::app::sync::sync;
+use treekeeper::app::syncer::Syncer;
+use treekeeper::engine::{self, Job, Link, UpdateStream, drive, updates};
+use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::operation::{Event, Mode, Outcome, Receipt, Timestamp};
+use treekeeper_testkit::waiting;
+
+use crate::support::in_process;
+use crate::support::leaves::{leaves, stored, text};
+use crate::support::locks::{OtherClientLock, Style};
+use crate::support::other_client::wait;
+use crate::support::proxy::Fate;
+use crate::support::scene::Scene;
+
+/// Small transactions, so that small trees need batches; long sessions.
+const SMALL: &str = "[limits]\ntransaction_operations = 20\nbatch_bytes = 1900\nsession_timeout = \"60s\"\n";
+
+/// A scene, and a syncer in this process that connects through the proxy.
+struct Engine {
+    scene: Scene,
+    settings: Settings,
+    syncer: Syncer,
+}
+
+impl Engine {
+    fn new() -> Engine {
+        let scene = Scene::new();
+        let (settings, syncer) = in_process::syncer(&scene, SMALL);
+        Engine {
+            scene,
+            settings,
+            syncer,
+        }
+    }
+
+    fn link(&self) -> Link {
+        wait(Link::open(self.syncer.access())).unwrap()
+    }
+
+    fn job(&self, lock_wait: u64) -> Job {
+        let mut syncer = self.syncer.clone();
+        syncer.policy.lock_wait = std::time::Duration::from_secs(lock_wait);
+        let repository = self.settings.repository().unwrap();
+        sync(&syncer, &repository, &SyncRequest::default(), Mode::Apply)
+    }
+
+    /// Syncs to the end on a link.
+    fn sync(&self, link: &mut Link) -> Receipt {
+        self.sync_until(link, 0, &CancellationToken::new())
+    }
+
+    /// Syncs until cancelled.
+    fn sync_until(&self, link: &mut Link, lock_wait: u64, cancel: &CancellationToken) -> Receipt {
+        let (updates, _) = updates();
+        wait(drive(self.job(lock_wait), link, &updates, cancel))
+    }
+
+    /// Syncs on a link, and cancels it once `when` returns; `after` runs before the receipt is awaited.
+    fn end_sync(&self, link: &mut Link, lock_wait: u64, when: impl FnOnce(&CancellationToken)) -> Receipt {
+        let cancel = CancellationToken::new();
+        thread::scope(|scope| {
+            let running = scope.spawn(|| self.sync_until(link, lock_wait, &cancel));
+            when(&cancel);
+            running.join().unwrap()
+        })
+    }
+}
+
+/// Returns how it ended, and how much of it is in the tree.
+fn reported(receipt: &Receipt) -> String {
+    match &receipt.outcome {
+        Outcome::Failed(failure) => {
+            let code = failure.code.map(|code| code.to_string()).unwrap_or_default();
+            format!("failed[{code}]: {failure}")
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+fn events(stream: &mut UpdateStream) -> Vec<String> {
+    let mut lines = Vec::new();
+    while let Some(update) = stream.take() {
+        if let engine::Update::Event(event) = update {
+            lines.push(event.to_string());
+        }
+    }
+    lines
+}
+
+#[test]
+fn one_session_carries_one_operation_after_the_other() {
+    let engine = Engine::new();
+    let mut link = engine.link();
+    let id = link.session().id();
+    let first = engine.scene.commit("/a\n  x = 1\n");
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    engine.scene.expect_clean(&first);
+    let second = engine.scene.commit("/a\n  x = 2\n");
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    engine.scene.expect_clean(&second);
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::InSync));
+    let stop = Command::Stop { reason: None };
+    let stopped = wait(engine::intervene(&mut link, stop, "a-test", Timestamp::now()));
+    assert!(matches!(stopped, Ending::Stopped { already: false, .. }));
+    engine.scene.commit("/a\n  x = 3\n");
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Refused(_)));
+    let resume = Command::Resume {
+        version: None,
+        force: false,
+    };
+    let resumed = wait(engine::intervene(&mut link, resume, "a-test", Timestamp::now()));
+    assert!(matches!(resumed, Ending::Resumed { .. }));
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert_eq!(engine.scene.tree("/a"), "/a {\"x\":3}\n");
+    assert!(link.is_usable());
+    assert_eq!(link.session().id(), id);
+    wait(link.close());
+}
+
+#[test]
+fn what_is_read_while_an_operation_runs_is_one_stream() {
+    let engine = Engine::new();
+    let commit = engine.scene.commit("/a\n  x = 1\n");
+    let mut link = engine.link();
+    let (updates, mut stream) = updates();
+    let job = engine.job(0);
+    let cancel = CancellationToken::new();
+    let lines = thread::scope(|scope| {
+        scope.spawn(|| {
+            wait(drive(job, &mut link, &updates, &cancel));
+            drop(updates);
+        });
+        let mut lines = Vec::new();
+        while let Some(update) = wait(stream.next()) {
+            if let engine::Update::Event(event) = update {
+                lines.push(event.to_string());
+            }
+        }
+        lines
+    });
+    assert_snapshot!(lines.join("\n").replace(&commit, "COMMIT"), @"
+    VCS Version: COMMIT
+    ZK Version: initial
+    Version mismatch detected, resyncing
+    Importing app.zk
+    ");
+    assert_eq!(events(&mut stream), Vec::<String>::new());
+}
+
+#[test]
+fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
+    let engine = Engine::new();
+    engine.scene.commit("/a\n  x = 1\n");
+    let mut link = engine.link();
+    engine.scene.proxy.script(1, Fate::After);
+    let receipt = engine.sync(&mut link);
+    assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
+    assert!(link.is_usable());
+}
+
+#[test]
+fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
+    let engine = Engine::new();
+    engine.scene.deploy("/a\n  x = 1\n");
+    let commit = engine.scene.commit("/a\n  x = 2\n");
+    let mut holder = OtherClientLock::new(Style::Zktools, &engine.scene.connect);
+    holder.hold();
+    let mut link = engine.link();
+    let receipt = engine.end_sync(&mut link, 600, |cancel| {
+        waiting::wait("the candidate", || engine.scene.candidates().len() == 2);
+        cancel.cancel();
+    });
+    assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
+    assert_eq!(engine.scene.tree("/a"), "/a {\"x\":1}\n");
+    if !link.is_usable() {
+        wait(link.close());
+        link = engine.link();
+    }
+    waiting::wait("the candidate to go", || {
+        engine.scene.candidates() == [holder.candidate()]
+    });
+    holder.release();
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    engine.scene.expect_clean(&commit);
+}
+
+#[test]
+fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finishes() {
+    let engine = Engine::new();
+    let commit = engine.scene.commit(&text(&leaves(12, 10, 1)));
+    let mut link = engine.link();
+    let held = 3;
+    engine.scene.proxy.hold(held);
+    let receipt = engine.end_sync(&mut link, 0, |cancel| {
+        engine.scene.proxy.at(held, || cancel.cancel());
+    });
+    // How many were in flight depends on the network.
+    let reported = reported(&receipt);
+    assert!(
+        reported.starts_with("failed[TK1131]: interrupted; "),
+        "{reported}"
+    );
+    assert!(
+        reported.ends_with(" batches are in the tree, which is marked as incomplete"),
+        "{reported}"
+    );
+    assert_eq!(engine.scene.version(), false);
+    assert!(
+        engine.scene.phase().starts_with("applying"),
+        "{}",
+        engine.scene.phase()
+    );
+    assert_eq!(engine.scene.candidates(), Vec::<String>::new());
+    assert!(link.is_usable());
+    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert_eq!(
+        engine.scene.tree("/big").lines().count(),
+        stored(&leaves(12, 10, 1)).lines().count()
+    );
+    engine.scene.expect_clean(&commit);
+}
+
+#[test]
+fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
+    let engine = Engine::new();
+    let before = engine.scene.deploy("/a\n  x = 1\n");
+    engine.scene.commit("/a\n  x = 2\n");
+    let mut link = engine.link();
+    let cancel = CancellationToken::new();
+    let (updates, mut stream) = updates();
+    let job = engine.job(0);
+    let receipt = thread::scope(|scope| {
+        let running = scope.spawn(|| {
+            let receipt = wait(drive(job, &mut link, &updates, &cancel));
+            drop(updates);
+            receipt
+        });
+        while let Some(update) = wait(stream.next()) {
+            if let engine::Update::Event(Event::Resyncing) = update {
+                cancel.cancel();
+            }
+        }
+        running.join().unwrap()
+    });
+    assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
+    engine.scene.expect_clean(&before);
+    assert!(link.is_usable());
+}

@@ -1,0 +1,265 @@
+//! What a session remembers of the tree is the tree: whatever others write, and however often the connection breaks, its
+//! plans are those of a session that reads everything.
+
+#![allow(clippy::unwrap_used)]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use treekeeper::app::repository::Repository;
+use treekeeper::app::request::SyncRequest;
+use treekeeper::app::status;
+use treekeeper::app::sync::{drift, sync};
+use treekeeper::app::syncer::Syncer;
+use treekeeper::engine::{CacheClient, Job, Link, drive, updates};
+use treekeeper_core::operation::{Mode, Outcome, Receipt};
+use treekeeper_core::plan::Plan;
+use treekeeper_testkit::proxy::Proxy;
+use treekeeper_testkit::random::Random;
+use treekeeper_testkit::wire::{ADD_WATCH, MULTI_READ};
+use zookeeper_client::{Acl, Acls, AuthId, CreateMode, Permission};
+
+use crate::support::in_process;
+use crate::support::other_client::wait;
+use crate::support::scene::{PATIENT, Scene};
+
+const ROUNDS: usize = 60;
+const ROOTS: usize = 5;
+
+/// One cluster, a session that lasts, and how to open others.
+struct Daemon {
+    scene: Scene,
+    syncer: Syncer,
+    repository: Repository,
+    link: Link,
+}
+
+impl Daemon {
+    fn new() -> Daemon {
+        let scene = Scene::new();
+        let (settings, syncer) = in_process::syncer(&scene, PATIENT);
+        Daemon {
+            link: wait(Link::open(syncer.access())).unwrap().remembering(),
+            repository: settings.repository().unwrap().remembering(),
+            scene,
+            syncer,
+        }
+    }
+
+    /// Opens a session in place of one that has ended, as the daemon does.
+    fn reopen(&mut self) {
+        if !self.link.is_usable() {
+            self.link = wait(Link::open(self.syncer.access())).unwrap().remembering();
+        }
+    }
+
+    fn sync(&mut self) -> Receipt {
+        let job = sync(
+            &self.syncer,
+            &self.repository,
+            &SyncRequest::default(),
+            Mode::Apply,
+        );
+        run(job, &mut self.link)
+    }
+
+    /// Returns what differs from the deployed commit, as a session sees it that knows all or nothing.
+    fn drift(&self, link: &mut Link) -> Arc<Plan> {
+        let deployed = wait(status::deployed(link.session())).unwrap();
+        let receipt = run(drift(&self.syncer, &self.repository, &deployed, None), link);
+        assert!(
+            matches!(receipt.outcome, Outcome::Planned | Outcome::InSync),
+            "{receipt:?}"
+        );
+        receipt.plan.unwrap_or_default()
+    }
+
+    /// Fails unless both see the same.
+    fn check(&mut self, what: &str) {
+        self.reopen();
+        let mut link = std::mem::replace(&mut self.link, wait(Link::open(self.syncer.access())).unwrap());
+        let known = self.drift(&mut link);
+        let mut fresh = std::mem::replace(&mut self.link, link);
+        assert_eq!(known, self.drift(&mut fresh), "{what}");
+        wait(fresh.close());
+    }
+
+    /// Writes something as another client; what isn't possible is left out.
+    fn edit(&self, random: &mut Random) {
+        let session = &self.scene.session;
+        let top = format!("/r{}", random.below(ROOTS));
+        let path = format!("{top}/n{}", random.below(8));
+        let mode = match random.happens(20) {
+            true => CreateMode::Ephemeral,
+            false => CreateMode::Persistent,
+        };
+        match random.below(5) {
+            0 => drop(session.try_create(&path, b"{\"by\":\"hand\"}", mode)),
+            1 => drop(session.try_create(&format!("{path}/below"), b"", mode)),
+            2 if session.exists(&path) => drop(session.set(&path, b"{\"x\":9}")),
+            3 if session.exists(&path) => session.delete_tree(&path),
+            4 if random.happens(20) && session.exists(&top) => session.delete_tree(&top),
+            _ => {}
+        }
+    }
+}
+
+fn run(job: Job, link: &mut Link) -> Receipt {
+    let (updates, _) = updates();
+    wait(drive(job, link, &updates, &CancellationToken::new()))
+}
+
+/// Returns a commit's files: each has a top-level znode with some below it.
+fn files(random: &mut Random) -> Vec<(String, String)> {
+    let file = |root: usize| {
+        let nodes = (0..8).filter(|_| random.happens(60));
+        let nodes: Vec<usize> = nodes.collect();
+        let nodes = nodes
+            .iter()
+            .map(|node| format!("  /n{node}\n    x = {}\n", random.below(3)));
+        (
+            format!("r{root}.zk"),
+            format!("/r{root}\n{}", nodes.collect::<String>()),
+        )
+    };
+    (0..ROOTS).map(file).collect()
+}
+
+#[test]
+fn a_host_that_may_not_be_read_is_not_missed() {
+    let mut daemon = Daemon::new();
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    let acls = [Acl::new(Permission::ALL, AuthId::new("digest", "ada:none"))];
+    let options = CreateMode::Persistent.with_acls(Acls::new(&acls));
+    // Newer servers tell nobody of a znode that they may not read.
+    let client = daemon.scene.session.client();
+    wait(client.create("/hosts/secret", b"{}", &options)).unwrap();
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    let receipt = daemon.sync();
+    assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
+}
+
+#[test]
+fn a_host_that_may_no_longer_be_read_is_not_believed() {
+    let mut daemon = Daemon::new();
+    let commit = daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    let converged = format!("{{\"version\":\"{commit}\"}}");
+    daemon.scene.session.create("/hosts/web", converged.as_bytes());
+    daemon.check("the host is known");
+    let acls = [Acl::new(Permission::WRITE, AuthId::anyone())];
+    wait(daemon.scene.session.client().set_acl("/hosts/web", &acls, None)).unwrap();
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    let receipt = daemon.sync();
+    assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
+}
+
+#[test]
+fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
+    let mut daemon = Daemon::new();
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    let all_but_read = Permission::CREATE | Permission::DELETE | Permission::WRITE | Permission::ADMIN;
+    let acls = [Acl::new(all_but_read, AuthId::anyone())];
+    let client = daemon.scene.session.client();
+    wait(client.set_acl("/treekeeper", &acls, None)).unwrap();
+    // Everything is read again, under watches that were allowed before.
+    daemon.link.rescan(Duration::ZERO);
+    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    let receipt = daemon.sync();
+    assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
+}
+
+#[test]
+fn thousands_of_roots_share_a_watch_that_reports_only_them() {
+    let mut daemon = Daemon::new();
+    let text: String = (0..2_500).map(|root| format!("/r{root}\n")).collect();
+    daemon.scene.deploy(&text);
+    let proxy = Proxy::start(&daemon.scene.connect);
+    let mut access = daemon.syncer.access();
+    access.session.connect = proxy.connect(&daemon.scene.connect);
+    daemon.link = wait(Link::open(access)).unwrap().remembering();
+    daemon.check("at first");
+    assert_eq!(proxy.frames(ADD_WATCH), 3, "`/`, the hosts and our own");
+    let session = &daemon.scene.session;
+    session.set("/r7", b"{\"by\":\"hand\"}");
+    session.create("/r8/extra", b"");
+    session.delete("/r9");
+    let own = daemon.scene.stat("/r8/extra").mzxid;
+    session.create("/foreign", b"");
+    daemon.check("after edits");
+    assert_eq!(
+        daemon.link.zxid().map(|zxid| zxid.0),
+        Some(own),
+        "/foreign is not read"
+    );
+    daemon.scene.commit(&(text + "/foreign\n"));
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    daemon.check("with a new root");
+    daemon.scene.session.set("/foreign", b"{\"by\":\"hand\"}");
+    daemon.check("after an edit of the new root");
+}
+
+#[test]
+fn what_is_remembered_is_what_a_new_session_reads() {
+    let mut daemon = Daemon::new();
+    let (mut random, mut deployed) = (Random::new(23), 0);
+    for round in 0..ROUNDS {
+        let what = match random.below(if round == 0 { 1 } else { 6 }) {
+            0 => {
+                let files = files(&mut random);
+                let files: Vec<_> = files.iter().map(|(name, text)| (&name[..], &text[..])).collect();
+                daemon.scene.repository.commit(&files);
+                "a push"
+            }
+            1 => {
+                daemon.scene.proxy.cut();
+                "a cut"
+            }
+            _ => "edits",
+        };
+        (0..random.below(6)).for_each(|_| daemon.edit(&mut random));
+        if random.happens(50) || round == 0 {
+            daemon.reopen();
+            let receipt = daemon.sync();
+            // A connection that breaks meanwhile may end it.
+            let is_fine = matches!(
+                receipt.outcome,
+                Outcome::Applied | Outcome::InSync | Outcome::Refused(_)
+            );
+            assert!(is_fine || what == "a cut", "round {round}: {receipt:?}");
+            deployed += usize::from(matches!(receipt.outcome, Outcome::Applied));
+        }
+        daemon.check(&format!("round {round}: {what}"));
+    }
+    assert!(deployed > ROUNDS / 10, "{deployed} syncs have changed something");
+}
+
+#[test]
+fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_written() {
+    let mut daemon = Daemon::new();
+    let chain: String = (0..30).map(|depth| format!("{:depth$}/n\n", "")).collect();
+    daemon.scene.repository.commit(&[("a.zk", &chain)]);
+    assert!(matches!(daemon.sync().outcome, Outcome::Applied));
+    daemon.check("after the sync");
+    let (cache, mut requests) = CacheClient::new();
+    let mut reader = wait(Link::open(daemon.syncer.access())).unwrap().borrowing(cache);
+    let deployed = wait(status::deployed(reader.session())).unwrap();
+    daemon.scene.session.set("/n/n", b"{\"by\":\"hand\"}");
+    let job = drift(&daemon.syncer, &daemon.repository, &deployed, None);
+    let (updates, _) = updates();
+    let (before, cancel) = (daemon.scene.proxy.frames(MULTI_READ), CancellationToken::new());
+    let (receipt, ()) = wait(async {
+        let lending = async { daemon.link.lend(requests.recv().await.unwrap()).await };
+        tokio::join!(Box::pin(drive(job, &mut reader, &updates, &cancel)), lending)
+    });
+    // Reading the tree takes a request for each level.
+    assert!((1..10).contains(&(daemon.scene.proxy.frames(MULTI_READ) - before)));
+    let (plan, zxid) = (receipt.plan.unwrap(), reader.zxid());
+    assert_eq!(plan.changes.len(), 1);
+    // Nobody answers now, as when the daemon is busy.
+    assert_eq!(daemon.drift(&mut reader), plan);
+    assert!(zxid.is_some() && reader.zxid() == zxid);
+}

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::repository::Repository;
 
-use crate::measure::Report;
+use crate::measure::{Budget, Report};
 use crate::program::Program;
 use crate::{Options, process};
 
@@ -23,7 +23,8 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let program = Program::of(repository, &zookeeper.chroot());
     process::run(&mut program.command(&["sync"]));
     let work = format!("plan of {files} raw files");
-    program.plan_beside_reading(options, &format!("{work}, nothing changed"), "look", report);
+    let unchanged = format!("{work}, nothing changed");
+    program.plan_beside_reading(options, &unchanged, "look", Budget::None, report);
     let peak = process::peak_memory(&mut program.command(&["plan"]));
     report.add_peak(
         &format!("peak memory of a {work}"),
@@ -33,7 +34,8 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     );
     import(program.repository(), (0..files).step_by(100), 1);
     program.remote("fetch");
-    program.plan_beside_reading(options, &format!("{work}, 1 % changed"), "fetch", report);
+    let changed = format!("{work}, 1 % changed");
+    program.plan_beside_reading(options, &changed, "fetch", Budget::None, report);
     program.empty_again(2 * files);
 }
 

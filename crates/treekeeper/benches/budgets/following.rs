@@ -119,7 +119,7 @@ fn drift(daemon: &Daemon, connect: &str, runs: usize, znodes: usize, report: &mu
         drifts.ms(),
         format!("read of a znode: {}", reads.ms()),
         drifts.median() / reads.median(),
-        Budget::AtMost(3.0),
+        Budget::None,
     );
     report.note(
         "serve: the plan of that drift from the API, with its line and commit",

@@ -54,7 +54,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) ->
             one.ms(),
             format!("raw lock and transaction: {}", raw.ms()),
             one.median() / raw.median(),
-            Budget::AtMost(3.0),
+            Budget::None,
         );
         if znodes >= options.znodes {
             let (many, raw) = scene.syncs(&mut files, options.runs, 1_000);

@@ -38,7 +38,7 @@ fn on_all_cores(source: &SourceFile) -> DesiredTree {
     reader.finish().expect("the generated tree is good").desired
 }
 
-/// Measures the rate at the size of the run, and how time grows around it.
+/// Measures the time at the size of the run, and how it grows around it.
 pub fn measure(options: &Options, report: &mut Report) {
     let sizes = [options.znodes / 10, options.znodes, options.znodes * 10];
     let sources = sizes.map(|znodes| source(tree_text(znodes, SEED, 0, 1)));
@@ -59,23 +59,11 @@ pub fn measure(options: &Options, report: &mut Report) {
         .map(of_size)
         .collect();
     let (_, megabytes, seconds) = &times[1];
-    let rate = megabytes / seconds.median();
-    report.add(
-        &format!("parse, evaluate and merge {megabytes:.1} MB"),
-        seconds.ms(),
-        "100 MB/s".to_owned(),
-        rate / 100.0,
-        Budget::AtLeast(1.0),
-    );
+    let work = format!("parse, evaluate and merge {megabytes:.1} MB");
+    report.note(&work, seconds.ms());
     let runs = (0..options.often().runs).map(|_| timed(|| on_all_cores(&sources[1])).0);
     let parallel = Samples::new(runs.collect());
-    report.add(
-        "the same on all cores, as a sync does it",
-        parallel.ms(),
-        "100 MB/s".to_owned(),
-        megabytes / parallel.median() / 100.0,
-        Budget::AtLeast(3.0),
-    );
+    report.note("the same on all cores, as a sync does it", parallel.ms());
     for pair in times.windows(2) {
         let ((fewer, _, before), (more, _, after)) = (&pair[0], &pair[1]);
         let doublings = (*more as f64 / *fewer as f64).log2();

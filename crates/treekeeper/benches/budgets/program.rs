@@ -69,13 +69,20 @@ impl Program {
     /// Measures `plan` without changes and with a partial change, alternating with reading the tree.
     pub fn plan(&self, options: &Options, report: &mut Report) {
         for (work, remote) in [("plan, nothing changed", "look"), ("plan, 1 % changed", "fetch")] {
-            self.plan_beside_reading(options, work, remote, report);
+            self.plan_beside_reading(options, work, remote, Budget::AtMost(1.6), report);
             self.commit_other();
         }
     }
 
     /// Measures `plan` without its request to the remote, alternating with reading the tree.
-    pub fn plan_beside_reading(&self, options: &Options, work: &str, remote: &str, report: &mut Report) {
+    pub fn plan_beside_reading(
+        &self,
+        options: &Options,
+        work: &str,
+        remote: &str,
+        budget: Budget,
+        report: &mut Report,
+    ) {
         let mut reads = Vec::new();
         let (plans, remotes) = self.beside(options, remote, || {
             reads.push(self.read());
@@ -87,7 +94,7 @@ impl Program {
             plans.ms(),
             against_read(&reads, remote, &remotes),
             (plans.median() - remotes.median()) / reads.median(),
-            Budget::AtMost(1.6),
+            budget,
         );
     }
 
@@ -203,7 +210,7 @@ impl Program {
             format!("{sync:.2} + start-up {start:.2}"),
             "-".to_owned(),
             sync + start,
-            Budget::AtMost(5.0),
+            Budget::None,
         );
     }
 

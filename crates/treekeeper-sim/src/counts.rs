@@ -32,7 +32,7 @@ impl Counts {
 /// A violation: what is wrong, and the events before it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The invariant of RELIABILITY.md 3.
+    /// The invariant of docs/internals/reliability.md.
     pub invariant: &'static str,
     /// What is wrong.
     pub what: String,

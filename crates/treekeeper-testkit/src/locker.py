@@ -4,7 +4,7 @@ Usage: locker.py hold|compete zktools|kazoo HOST:PORT[/chroot]
 hold: takes the lock once, prints `held` or `refused`, and releases it when standard input ends.
 compete: takes it again and again until standard input ends, and writes to /legacy-STYLE while it holds it; then prints
 how often it did.
-The zktools lock is written from its description (TREE_FORMAT.md 8): zktools itself is Python 2.
+The zktools lock is written from its description (docs/internals/protocol.md): zktools itself is Python 2.
 """
 
 import random

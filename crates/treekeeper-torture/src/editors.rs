@@ -1,4 +1,4 @@
-//! T6: editors, agents that converge, lag, die and raise ALL STOP, an operator who resumes, and readers that
+//! Editors, agents that converge, lag, die and raise ALL STOP, an operator who resumes, and readers that
 //! check that a version always means its complete tree.
 
 use std::collections::BTreeMap;

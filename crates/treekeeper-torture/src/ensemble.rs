@@ -1,4 +1,4 @@
-//! T4: three servers, some of which are killed, paused, cut off from their quorum or out of disk, while syncs
+//! Three servers, some of which are killed, paused, cut off from their quorum or out of disk, while syncs
 //! run.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -1,4 +1,4 @@
-//! T1 and T2: every frame of a sync meets every fault, alone and in pairs.
+//! Every frame of a sync meets every fault, alone and in pairs.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

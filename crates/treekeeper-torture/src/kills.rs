@@ -1,4 +1,4 @@
-//! T3: processes that are killed or paused at random moments of real syncs.
+//! Processes that are killed or paused at random moments of real syncs.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};

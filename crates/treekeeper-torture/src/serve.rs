@@ -1,5 +1,5 @@
-//! T7: three daemons on one cluster, whose leader, servers and git are disturbed while others edit the tree; checked by
-//! a server's own transaction log.
+//! Three daemons on one cluster, whose leader, servers and git are disturbed while others edit the tree;
+//! checked by a server's own transaction log.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};

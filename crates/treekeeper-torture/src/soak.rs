@@ -1,5 +1,5 @@
-//! T8: a daemon that deploys a push every second for a long time, and needs no more memory and no more file descriptors
-//! at the end than soon after its start. Linux only, by `/proc`.
+//! A daemon that deploys a push every second for a long time, and needs no more memory and no more file
+//! descriptors at the end than soon after its start. Linux only, by `/proc`.
 
 use std::fmt::Write;
 use std::fs;

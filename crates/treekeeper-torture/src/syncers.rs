@@ -1,5 +1,5 @@
-//! T5: treekeepers and old-style lockers on one cluster, some of them paused or robbed of their lock, checked
-//! by the server's own transaction log.
+//! Several treekeepers and old-style lockers on one cluster, some of them paused or robbed of their lock,
+//! checked by the server's own transaction log.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -17,7 +17,7 @@ use crate::model::{
 };
 use crate::operation::{Depth, OpFault, Scope};
 
-/// Above this many hosts `/hosts` is considered damaged (RELIABILITY.md G3).
+/// Above this many hosts `/hosts` is considered damaged.
 const HOSTS_MAX: usize = 100_000;
 
 /// A lookup of the version that a host links to.
@@ -195,7 +195,7 @@ impl ReadCluster {
         Step::Observe(scope, need)
     }
 
-    /// Takes the hosts; a host that disappeared between the two reads is not counted (RELIABILITY.md F31).
+    /// Takes the hosts; a host that disappeared between the two reads is not counted.
     fn hosts_found(
         &mut self,
         mut found: impl FnMut(&str) -> Option<(Properties, Option<i64>)>,
@@ -245,7 +245,7 @@ impl ReadCluster {
         self.hosts_found(|name| read.remove(name), now)
     }
 
-    /// Follows the next host's link to its version (TREE_FORMAT.md 8.5).
+    /// Follows the next host's link to its version (docs/tree-format.md, "Links").
     ///
     /// Hosts choose where their links lead, so that all of them share one limit, and most lead to the same znode.
     fn follow(

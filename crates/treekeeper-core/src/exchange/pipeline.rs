@@ -1,7 +1,7 @@
 //! The commit pipeline: transactions in order, several in flight, and what is known of them afterwards.
 //!
-//! Only an error code in a reply means "not applied"; everything else is reported as unknown (RELIABILITY.md,
-//! fact 1). Nothing is ever sent twice from here.
+//! Only an error code in a reply means "not applied"; everything else is reported as unknown
+//! (docs/internals/protocol.md, "Lost replies"). Nothing is ever sent twice from here.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the exit codes mean, and which codes end with them: the one table of all commands (DESIGN.md 3).
+//! What the exit codes mean, and which codes end with them: the one table of all commands.
 
 use super::{Entry, entries};
 

@@ -1,4 +1,4 @@
-//! How much an expression may compute; each limit is checked before the work is done (RELIABILITY.md 6).
+//! How much an expression may compute; each limit is checked before the work is done.
 //!
 //! What is written out needs no limit here: a value can't be longer than its line, nor than `node_data_bytes`.
 

@@ -1,4 +1,4 @@
-//! Node data as bytes: what the original's `encode` and `decode` do (TREE_FORMAT.md 4).
+//! Node data as bytes: what the original's `encode` and `decode` do (docs/tree-format.md, "What is stored").
 //!
 //! Reading lives in `decode`, writing in `encode` and `json`; nothing here knows of files or servers.
 

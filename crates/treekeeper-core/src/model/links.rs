@@ -1,4 +1,5 @@
-//! Symbolic links and property links as zc.zk follows them (TREE_FORMAT.md 7), over what is known of the tree.
+//! Symbolic links and property links as zc.zk follows them, over what is known of the tree
+//! (docs/tree-format.md, "Links").
 //!
 //! Nothing is read here: the caller gets the next node to read, and asks again.
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-/// Returns `text` with control, bidirectional and invisible characters written as `\u{..}` (RELIABILITY.md M7).
+/// Returns `text` with control, bidirectional and invisible characters written as `\u{..}`.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.chars().any(unprintable) {
         return Cow::Borrowed(text);

@@ -1,4 +1,4 @@
-//! Values as Python 2's `repr` spells them, which is what exports are made of (TREE_FORMAT.md 3).
+//! Values as Python 2's `repr` spells them, which is what exports are made of.
 //!
 //! Only spelling: reading Python's literals is `expression`'s business.
 

@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 
 /// Text in generalised UTF-8 (WTF-8): like `str`, but a lone surrogate code point is representable.
 ///
-/// Files never hold lone surrogates; live data may, and keep them (TREE_FORMAT.md 4).
+/// Files never hold lone surrogates; live data may, and keep them.
 /// The order is that of code points.
 #[derive(Clone)]
 pub struct Text(Stored);

@@ -1,4 +1,4 @@
-//! Lost replies: what was applied is read, never guessed (RELIABILITY.md 5, step 8).
+//! Lost replies: what was applied is read, never guessed (docs/internals/protocol.md, "Lost replies").
 
 use super::{Failure, FailureKind, Goal, Operation, Outcome, Request, Scope, Stage, Timestamp};
 use crate::code::Code;

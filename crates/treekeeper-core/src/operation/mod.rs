@@ -243,10 +243,10 @@ impl Depth {
     }
 }
 
-/// How often a plan is made again when the tree changes under it (RELIABILITY.md F15).
+/// How often a plan is made again when the tree changes under it (docs/internals/protocol.md).
 pub const REPLANS_MAX: usize = 5;
 
-/// How many batches are in flight at once (docs/internals/performance.md).
+/// How many batches are in flight at once (docs/internals/protocol.md).
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
 
 /// What the operation waits for.

@@ -1,6 +1,7 @@
 //! What an operation reports while it runs, and how it ended.
 //!
-//! The words of [`Event`] are a contract (DESIGN.md 1); colours and prefixes are the command line's business.
+//! The words of [`Event`] are a contract (docs/migration.md, "Log lines"); colours and prefixes are the
+//! command line's business.
 
 use std::fmt;
 use std::sync::Arc;

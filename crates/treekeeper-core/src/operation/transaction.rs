@@ -1,7 +1,8 @@
 //! A plan put into transactions: the fence, `/hosts`, the state, and the marker of a plan that is several.
 //!
-//! The protocol is that of RELIABILITY.md 5. One rule holds everywhere: every transaction begins with a check of
-//! every candidate of the lock, and carries the data version of `/hosts` that the plan was made against.
+//! The protocol is in docs/internals/protocol.md. One rule holds everywhere: every transaction begins
+//! with a check of every candidate of the lock, and carries the data version of `/hosts` that the plan was
+//! made against.
 
 use crate::code::Code;
 use std::cell::LazyCell;

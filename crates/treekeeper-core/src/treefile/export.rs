@@ -1,6 +1,6 @@
 //! Live trees as tree files, which import back to the same tree: proved by parsing them.
 //!
-//! The text is that of the original's `export_tree` where TREE_FORMAT.md 9 doesn't differ.
+//! The text is that of the original's `export_tree`, except for the differences in docs/migration.md.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

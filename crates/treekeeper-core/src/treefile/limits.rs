@@ -1,4 +1,4 @@
-//! How much a tree file may hold before it is refused (DESIGN.md 8).
+//! How much a tree file may hold before it is refused (docs/reference/configuration.md).
 //!
 //! Each limit names its configuration key, so that an error says what to raise. Limits of what
 //! expressions compute are fixed and are in `expression`.
@@ -19,7 +19,7 @@ pub struct ParseLimits {
     /// Bytes of a node's data as stored, `limits.node_data_bytes`.
     pub node_data_bytes: usize,
     /// Bytes of the names of one node's children, `limits.child_names_bytes`: a server returns all of them in
-    /// one reply, and more than 1 MiB breaks clients (RELIABILITY.md F17).
+    /// one reply, and more than 1 MiB breaks clients.
     pub child_names_bytes: usize,
     /// Diagnostics of a file, `limits.diagnostics`: the rest is left out, with a note.
     pub diagnostics: usize,

@@ -1,4 +1,4 @@
-//! What one line of a tree file says (TREE_FORMAT.md 1), distinguished exactly as the original's regular
+//! What one line of a tree file says (docs/tree-format.md), distinguished exactly as the original's regular
 //! expressions do.
 //!
 //! Those are greedy: a name extends to the last `=`, `->` or `:` of the line's first word after which the

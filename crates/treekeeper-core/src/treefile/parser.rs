@@ -1,5 +1,5 @@
 //! Tree files to [`FileTree`]: places each line by its indent and reports everything that is wrong
-//! (TREE_FORMAT.md 1, 9).
+//! (docs/tree-format.md).
 //!
 //! After an error it continues as if the line had said the most likely thing, and reports nothing that
 //! follows from a line that it could not understand. Parsing a line is up to `lines`, evaluating a value to

@@ -1,4 +1,4 @@
-//! Compares treekeeper with the original (TREE_FORMAT.md 10): parsing, node data, exports and links.
+//! Compares treekeeper with the original: parsing, node data, exports and links.
 //!
 //! Cases where treekeeper differs on purpose are named in `different`, and must really differ. Import and
 //! sync cases need a server and are not here.

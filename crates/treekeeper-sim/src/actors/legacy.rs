@@ -1,5 +1,4 @@
-//! Legacy syncers: they write node by node at any version, `/hosts` last (TREE_FORMAT.md 8). One per lock
-//! style.
+//! Legacy syncers: they write node by node at any version, `/hosts` last. One per lock style.
 
 use std::rc::Rc;
 

@@ -1,5 +1,5 @@
-//! Checks daemons against S1 to S9 of SERVE.md 1, as far as they decide them alone: when they look, what they deploy,
-//! how often they revert the same change, and what they publish.
+//! Checks daemons against S1 to S9 of docs/internals/testing.md, as far as they decide them alone: when they
+//! look, what they deploy, how often they revert the same change, and what they publish.
 
 use std::collections::BTreeSet;
 

@@ -289,7 +289,7 @@ impl Checker {
 
     /// I6: the version never goes against history without a grant.
     ///
-    /// The base is what a treekeeper last deployed; if none did, what `/hosts` names (DESIGN.md 8).
+    /// The base is what a treekeeper last deployed; if none did, what `/hosts` names.
     fn judge_order(&mut self, operation: Operation, said: &Said) {
         let is_granted_to = self.is_granted_to(&said.revision);
         let version = self.mirror.property(HOSTS, "version").and_then(Value::as_str);

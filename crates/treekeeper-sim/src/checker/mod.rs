@@ -1,4 +1,4 @@
-//! The independent checker: tests every recorded transaction against I1 to I12 of RELIABILITY.md 3.
+//! The independent checker: tests every transaction against I1 to I12 of docs/internals/reliability.md.
 //!
 //! It knows what a commit means from the model that the commit was printed from, and decodes node data
 //! itself. It must never use the code that it checks: nothing here names `treekeeper_core`.

@@ -1,5 +1,5 @@
-//! The invariants of RELIABILITY.md 3 that a model checks, and the states it must reach for that to mean
-//! anything.
+//! The invariants of docs/internals/reliability.md that a model checks, and the states it must reach for that
+//! to mean anything.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Planted bugs (RELIABILITY.md T10): the checker must find each within a bounded number of seeds.
+//! Planted bugs (docs/internals/testing.md): the checker must find each within a bounded number of seeds.
 //!
 //! A checker that finds none of them proves nothing by finding nothing in the product.
 

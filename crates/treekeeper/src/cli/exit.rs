@@ -9,7 +9,7 @@ use treekeeper_core::report::status::Health;
 
 use crate::app::Kind;
 
-/// The exit codes, one table for all commands (DESIGN.md 3).
+/// The exit codes, one table for all commands (docs/reference/exit-codes.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// Done, or in sync.

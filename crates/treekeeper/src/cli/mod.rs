@@ -64,7 +64,7 @@ use commands::{status, stop, sync, token, tree, unpin, validate};
 use exit::Exit;
 use global::Global;
 
-/// Parses the arguments, runs the command and returns its exit code (DESIGN.md 3).
+/// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {
     let arguments = match quick::read() {
         Ok(arguments) => arguments,

@@ -196,8 +196,8 @@ impl From<ZkError> for Failure {
     }
 }
 
-/// Returns whether `error` is an error code inside a reply: a definite "not applied" (RELIABILITY.md, fact
-/// 1).
+/// Returns whether `error` is an error code inside a reply: a definite "not applied"
+/// (docs/internals/protocol.md, "Lost replies").
 ///
 /// After any other error it may or may not have been applied.
 pub fn is_definite(error: &Error) -> bool {

@@ -59,7 +59,7 @@ impl Default for SessionOptions {
             tls: None,
             credentials: None,
             allow_plaintext: false,
-            // Long enough that a slow diff or a paused machine does not lose the lock (docs/internals/performance.md).
+            // Long enough that a slow diff or a paused machine does not lose the lock.
             session_timeout: Duration::from_secs(20),
             connect_timeout: Duration::from_secs(6),
             request_timeout: Duration::from_secs(60),

@@ -88,7 +88,7 @@ fn with_port(server: &str) -> Result<String, String> {
     }
 }
 
-/// Refuses to send credentials in the clear to another machine (RELIABILITY.md N2).
+/// Refuses to send credentials in the clear to another machine.
 pub(super) fn refuse_plaintext(servers: &[String]) -> Result<(), ZkError> {
     let is_local = |server: &String| {
         let host = server.rsplit_once(':').map_or(server.as_str(), |(host, _)| host);

@@ -1,7 +1,7 @@
 //! One ZooKeeper session: how it is opened, and how every request on it gets a deadline.
 //!
 //! When it expires, everything that ran on it is over: nothing here ever silently opens a second one
-//! (RELIABILITY.md 5, step 1).
+//! (docs/internals/protocol.md, "The lock").
 
 use std::future::Future;
 use std::pin::pin;

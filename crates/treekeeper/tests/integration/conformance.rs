@@ -1,6 +1,6 @@
 //! Compares treekeeper's commands with the original's behavior, case by case, on a server.
 //!
-//! The cases were made by running the original (TREE_FORMAT.md 10).
+//! The cases were made by running the original.
 //! Wording that is the original's (`printed`, messages of exceptions) isn't compared.
 
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ const DIFFERENT_IMPORTS: &[Different] = &[(
 /// Export cases with intentional differences.
 const DIFFERENT_EXPORTS: &[Different] = &[(
     "export-plink-001",
-    "property links export as `p => /b q`, which imports back (TREE_FORMAT.md 9)",
+    "property links export as `p => /b q`, which imports back (docs/migration.md)",
 )];
 
 /// Resolve cases with intentional differences.

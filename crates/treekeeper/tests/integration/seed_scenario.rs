@@ -1,4 +1,4 @@
-//! Runs the story of the document that the project comes from, log line by log line and tree by tree.
+//! Runs a series of syncs as zc.zkdeployment does them, and compares every log line and every tree.
 //!
 //! The version strings of the story represent commit ids.
 
@@ -52,7 +52,7 @@ impl Story {
         self.commits.push((version, self.repository.commit(files)));
     }
 
-    /// Imports `/hosts` at one version with these hosts, as the document does, trimming what else is there.
+    /// Imports `/hosts` at one version with these hosts, trimming what else is there.
     fn set_hosts(&self, version: &str, hosts: &[(&str, &str)]) {
         let mut text = format!("/hosts\n  version = u'{}'\n", self.commit_of(version));
         for (host, version) in hosts {

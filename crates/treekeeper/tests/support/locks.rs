@@ -1,8 +1,8 @@
 //! The cluster lock as other clients take it: the zktools way and the kazoo way; kazoo itself is in the test
 //! kit.
 //!
-//! The order rules are written from TREE_FORMAT.md 8, not from treekeeper: a shared mistake would go
-//! unnoticed.
+//! The order rules are written from the description of these locks, not from treekeeper's code: a shared
+//! mistake would go unnoticed. docs/internals/protocol.md lists them.
 
 pub use treekeeper_testkit::locker::{KazooHolder, Style, python};
 

@@ -1,7 +1,7 @@
 //! `import_tree` as the original does it, for preparing trees that treekeeper itself would refuse to write.
 //!
 //! Scenarios create `/hosts` and its host nodes with it. The text is read by `treekeeper parse`; writing and
-//! trimming follow TREE_FORMAT.md 5.
+//! trimming are done here as zc.zk does them.
 
 use serde_json::{Map, Value};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::scan::{Source, heads, paths_after, production_sources, report};
 
-/// The rooms of each crate and the floors they are on (DESIGN.md 2). Imports point down only.
+/// The rooms of each crate and the floors they are on (ARCHITECTURE.md). Imports point down only.
 ///
 /// A new top-level module belongs in this table and in ARCHITECTURE.md.
 const FLOORS: &[(&str, &[(&str, u8)])] = &[

@@ -12,7 +12,7 @@ use crate::model::{ClusterVersion, DataVersion, Revision, Zxid, hex, json_value,
 
 /// The only schema of the state node that this release writes and reads.
 pub const STATE_SCHEMA: u32 = 1;
-/// How many outcomes of earlier transactions the state keeps (RELIABILITY.md 5, step 8).
+/// How many outcomes of earlier transactions the state keeps (docs/internals/protocol.md, "Lost replies").
 pub const OUTCOMES_MAX: usize = 8;
 
 /// Whether a sync is under way.

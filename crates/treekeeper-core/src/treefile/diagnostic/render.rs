@@ -1,7 +1,7 @@
 //! Diagnostics as text in the manner of rustc: code, place, the line, carets and a help line.
 //!
 //! Text from a file never reaches the terminal raw: control and bidirectional characters are escaped, secrets
-//! are masked, and long lines are cut (RELIABILITY.md M7).
+//! are masked, and long lines are cut.
 
 use std::borrow::Cow;
 use std::ops::Range;

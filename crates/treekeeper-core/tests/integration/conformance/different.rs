@@ -1,6 +1,6 @@
 //! The conformance cases where treekeeper differs on purpose, by name, with the reason.
 //!
-//! The reasons are those of TREE_FORMAT.md 9; a case that is listed but agrees fails the harness.
+//! A case that is listed but agrees fails the harness.
 
 /// Name and reason of every case that differs.
 pub const DIFFERENT: &[(&str, &str)] = &[

@@ -2,20 +2,36 @@
 //!
 //! Two trees under the same redaction differ exactly where the trees do.
 
-use super::secret::MASK;
-use super::{DesiredTree, HashKey, Properties, Text, Tree, Value, decode, encode, write_json};
+use super::secret::{MASK, first_release};
+use super::{DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, encode, write_json};
 
 /// The key of the hashes, and what looks secret to whoever redacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redaction {
     key: HashKey,
     names: Vec<String>,
+    reach: Reach,
+}
+
+/// Which values a redaction hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    EveryValue,
+    /// Those that release 0.1.0 took for secrets.
+    NamedSecrets,
 }
 
 impl Redaction {
     /// Returns a redaction under `key`; `names` look secret besides the built-in ones where clear values are shown.
     pub fn new(key: HashKey, names: Vec<String>) -> Redaction {
-        Redaction { key, names }
+        let reach = Reach::EveryValue;
+        Redaction { key, names, reach }
+    }
+
+    /// Returns the redaction of a snapshot of schema 1, which left all values but secrets in the clear.
+    pub fn of_named_secrets(key: HashKey, names: Vec<String>) -> Redaction {
+        let reach = Reach::NamedSecrets;
+        Redaction { key, names, reach }
     }
 
     /// Returns the key.
@@ -30,11 +46,18 @@ impl Redaction {
 
     /// Returns data with the same properties, each value hashed; raw data are the property `string_value`.
     pub fn over(&self, data: &[u8]) -> Vec<u8> {
-        let entries = decode(data).into_properties().into_entries();
+        let meaning = decode(data);
+        if matches!(meaning, NodeData::Raw(_)) && !self.hides(&Text::from("string_value")) {
+            return data.to_vec();
+        }
+        let entries = meaning.into_properties().into_entries();
         if entries.is_empty() {
             return Vec::new();
         }
-        let hashed = entries.into_iter().map(|(key, value)| (key, self.hashed(&value)));
+        let hashed = entries.into_iter().map(|(key, value)| {
+            let value = self.redacted(&key, &value);
+            (key, value)
+        });
         let mut json = Vec::new();
         write_json(&Value::Object(hashed.collect()), &mut json);
         json
@@ -47,7 +70,7 @@ impl Redaction {
         let clear = |(key, hash): (Text, Value)| {
             let same = new
                 .get(&key.to_str_lossy())
-                .filter(|value| self.hashed(value) == hash);
+                .filter(|value| self.redacted(&key, value) == hash);
             (key, same.cloned().unwrap_or(hash))
         };
         let entries = decode(old).into_properties().into_entries();
@@ -74,9 +97,21 @@ impl Redaction {
         }
     }
 
+    fn hides(&self, key: &Text) -> bool {
+        self.reach == Reach::EveryValue || first_release::is_secret(key, &self.names)
+    }
+
+    fn redacted(&self, key: &Text, value: &Value) -> Value {
+        if self.hides(key) {
+            return self.hashed(value);
+        }
+        first_release::without_nested(value, &self.names, &|secret| self.hashed(secret))
+    }
+
     fn hashed(&self, value: &Value) -> Value {
         let mut bytes = Vec::new();
         match value {
+            Value::Bytes(raw) if self.reach == Reach::NamedSecrets => bytes.extend(&raw[..]),
             // JSON has no byte strings; they are other data than the same text.
             Value::Bytes(raw) => bytes.extend([b"bytes ", &raw[..]].concat()),
             value => write_json(value, &mut bytes),

@@ -2,6 +2,7 @@
 //!
 //! This is the one matcher (docs/secrets.md); how a secret is shown is up to the output.
 
+pub mod first_release;
 mod keys;
 mod masked;
 mod names;

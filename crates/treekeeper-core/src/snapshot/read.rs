@@ -17,7 +17,7 @@ pub enum SnapshotError {
     NotJson,
     #[error("it is not a snapshot of treekeeper")]
     NotASnapshot,
-    #[error("its schema is {found}, this release reads {SCHEMA}")]
+    #[error("its schema is {found}, this release reads 1 to {SCHEMA}")]
     Schema { found: i64 },
     /// A field is absent or has an impossible value.
     #[error("{place}: {fault}")]
@@ -35,17 +35,18 @@ impl Snapshot {
         if top.text("format").ok().as_deref() != Some(FORMAT) {
             return Err(SnapshotError::NotASnapshot);
         }
-        match top.number("schema")? {
-            found if found == i64::from(SCHEMA) => {}
+        let redaction = match top.number("schema")? {
+            1 => Redaction::of_named_secrets,
+            found if found == i64::from(SCHEMA) => Redaction::new,
             found => return Err(SnapshotError::Schema { found }),
-        }
+        };
         let secrets = Fields::new(top.get("secrets")?, "secrets")?;
         let key =
             HashKey::parse(&secrets.text("key")?).ok_or_else(|| secrets.fault("key", "it is no key"))?;
         Ok(Snapshot {
             taken: top.text("taken")?,
             by: top.text("by")?,
-            redaction: Redaction::new(key, secrets.texts("names")?),
+            redaction: redaction(key, secrets.texts("names")?),
             cluster: cluster(&top)?,
             others: top.texts("others")?.into_iter().collect::<BTreeSet<_>>(),
             live: live(top.list("nodes")?)?,
@@ -207,10 +208,14 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
 }
 
 fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
-    let data = match node.find("properties") {
-        Some(properties @ Value::Object(_)) => json(properties),
-        Some(_) => return Err(node.fault("properties", "it is not an object")),
-        None => Vec::new(),
+    let data = match (node.find("properties"), node.find("hex")) {
+        (Some(properties @ Value::Object(_)), _) => json(properties),
+        (Some(_), _) => return Err(node.fault("properties", "it is not an object")),
+        // Schema 1 has raw data in this form.
+        (None, Some(digits)) => text(digits)
+            .and_then(|digits| from_hex(&digits))
+            .ok_or_else(|| node.fault("hex", "it is not hexadecimal"))?,
+        (None, None) => Vec::new(),
     };
     Ok(LiveNode {
         data: data.into(),
@@ -223,4 +228,10 @@ fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
             Some(_) => Some(node.number("ephemeral")?),
         },
     })
+}
+
+fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
+    digits.as_bytes().chunks(2).map(byte).collect()
 }

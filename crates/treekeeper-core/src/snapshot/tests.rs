@@ -152,7 +152,7 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
     let faults = [
         said("\n]\n}\n", ""),
         said("treekeeper-snapshot", "treekeeper-plan"),
-        said("\"schema\": 2,\n\"taken\"", "\"schema\": 1,\n\"taken\""),
+        said("\"schema\": 2,\n\"taken\"", "\"schema\": 3,\n\"taken\""),
         said("\"key\": \"07", "\"key\": \"zz"),
         said("\"others\": [\"scratch\"]", "\"others\": [1]"),
         said("\"hosts\": [", "\"hosts\": [1, "),
@@ -169,7 +169,7 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
     insta::assert_snapshot!(faults.join("\n"), @"
     it is not JSON, or not all of it
     it is not a snapshot of treekeeper
-    its schema is 1, this release reads 2
+    its schema is 3, this release reads 1 to 2
     key of secrets: it is no key
     others of the file: not all of it is text
     a host: it is not an object

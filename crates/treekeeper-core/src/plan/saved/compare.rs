@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::write::write_properties;
+use super::write::{write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
 use crate::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
 use crate::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
@@ -169,7 +169,11 @@ impl SavedPlan {
         let data = change.data()?;
         let mut text = String::new();
         // Writing to a String cannot fail.
-        let _ = write_properties(&mut text, change.path(), data, &self.key, secret_names);
+        let _ = if self.is_of_first_release {
+            write_properties_as_first_release(&mut text, data, &self.key, secret_names)
+        } else {
+            write_properties(&mut text, change.path(), data, &self.key, secret_names)
+        };
         (serde_json::from_str(&text).ok() != operation.properties).then(|| {
             StaleItem::new(
                 change.path().as_str(),

@@ -144,6 +144,8 @@ pub struct SavedPlan {
     pub options: SavedOptions,
     /// The servers and the chroot that it was made for.
     pub zookeeper: String,
+    /// Whether release 0.1.0 wrote it.
+    is_of_first_release: bool,
     key: HashKey,
     hosts: Option<HostsBase>,
     state: Option<StateBase>,
@@ -189,8 +191,7 @@ struct File {
     _kind: IgnoredAny,
     #[serde(rename = "schema")]
     _schema: IgnoredAny,
-    #[serde(rename = "treekeeper")]
-    _treekeeper: IgnoredAny,
+    treekeeper: String,
     created: Created,
     zookeeper: String,
     repository: String,
@@ -265,6 +266,7 @@ impl SavedPlan {
             repository: commit(&file.repository)?,
             options: file.options,
             zookeeper: file.zookeeper,
+            is_of_first_release: file.treekeeper == "0.1.0",
             key: HashKey::parse(&file.key).ok_or(SavedFault::Digest)?,
             hosts: file.hosts,
             state: file.state,

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use super::{Base, Canonical, DIGEST, KIND, SCHEMA};
-use crate::model::{Bump, HashKey, Overlay, Revision, ZnodePath, Zxid, decode};
+use crate::model::secret::first_release;
+use crate::model::{Bump, HashKey, Overlay, Revision, Text, Value, ZnodePath, Zxid, decode};
 use crate::plan::json::{list, string, text, write_orphan, write_spared, write_value};
 use crate::plan::secrets::value_bytes;
 use crate::plan::{Change, Plan, Secrets};
@@ -163,6 +164,26 @@ pub(super) fn write_properties(
         }
     }
     out.write_str("}")
+}
+
+/// Writes the same properties as release 0.1.0 showed them, which told secrets from other values differently.
+pub(super) fn write_properties_as_first_release(
+    out: &mut impl Write,
+    data: &[u8],
+    hash_key: &HashKey,
+    secret_names: &[String],
+) -> fmt::Result {
+    let string = |text: String| Value::String(Text::from(text.as_str()));
+    let nested = |secret: &Value| string(Secrets::Hashed(secret_names, hash_key).masked(secret));
+    let shown = |(key, value): (Text, Value)| {
+        if !first_release::is_secret(&key, secret_names) {
+            return (key, first_release::without_nested(&value, secret_names, &nested));
+        }
+        let hash = string(hash_key.short(&value_bytes(&value)));
+        (key, Value::Object(vec![(Text::from("secret"), hash)]))
+    };
+    let entries = decode(data).into_properties().into_entries().into_iter();
+    write_value(out, &Value::Object(entries.map(shown).collect()), Secrets::Shown)
 }
 
 /// Hashes what is written.

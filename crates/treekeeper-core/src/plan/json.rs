@@ -7,7 +7,7 @@ use std::fmt::{self, Write};
 use super::Origins;
 use super::property::{PropertyChange, property_changes};
 use super::{
-    Batch, Change, LastWrite, Obstacle, Origin, Orphan, Plan, Protected, Secrets, SpareReason, Spared,
+    Batch, Change, Counts, LastWrite, Obstacle, Origin, Orphan, Plan, Protected, Secrets, SpareReason, Spared,
 };
 use crate::model::protect::ProtectedBy;
 use crate::model::secret::MASK;
@@ -42,18 +42,16 @@ pub fn write_plan_with(
     about: About<'_>,
     secrets: Secrets<'_>,
 ) -> fmt::Result {
-    let counts = plan.counts();
+    let Counts { create, set, delete } = plan.counts();
     let bytes: usize = batches.iter().map(|batch| batch.bytes).sum();
+    // `schema`, `create`, `change` and `delete` are deprecated: scripts written for 0.1.0 read them.
+    out.write_str("{\"schema\":1,\"counts\":{")?;
     write!(
         out,
-        "{{\"counts\":{{\"created\":{},\"changed\":{},",
-        counts.create, counts.set
+        "\"created\":{create},\"changed\":{set},\"deleted\":{delete},"
     )?;
-    write!(
-        out,
-        "\"deleted\":{},\"unchanged\":{},",
-        counts.delete, plan.unchanged
-    )?;
+    write!(out, "\"create\":{create},\"change\":{set},\"delete\":{delete},")?;
+    write!(out, "\"unchanged\":{},", plan.unchanged)?;
     write!(
         out,
         "\"managed\":{}}},\"transactions\":{},\"bytes\":{bytes}",

@@ -82,6 +82,8 @@ pub struct DefinedReport {
     pub key: Option<String>,
     /// The commit whose files were read.
     pub commit: String,
+    /// Deprecated: the name that 0.1.0 had for `commit`.
+    pub revision: String,
     /// Always true.
     pub defined: bool,
     /// The line that counts.
@@ -108,6 +110,8 @@ pub struct UndefinedZnode {
     pub path: String,
     /// The commit whose files were read.
     pub commit: String,
+    /// Deprecated: the name that 0.1.0 had for `commit`.
+    pub revision: String,
     /// Always false.
     pub defined: bool,
     pub why: UndefinedWord,
@@ -139,6 +143,8 @@ pub struct UndefinedProperty {
     pub key: String,
     /// The commit whose files were read.
     pub commit: String,
+    /// Deprecated: the name that 0.1.0 had for `commit`.
+    pub revision: String,
     /// Always false.
     pub defined: bool,
     /// Always `extra`.
@@ -151,6 +157,7 @@ impl UndefinedZnode {
         UndefinedZnode {
             path: path.to_owned(),
             commit: revision.as_str().to_owned(),
+            revision: revision.as_str().to_owned(),
             defined: false,
             why,
             session,
@@ -165,6 +172,7 @@ impl UndefinedProperty {
             path: path.to_owned(),
             key: key.to_owned(),
             commit: revision.as_str().to_owned(),
+            revision: revision.as_str().to_owned(),
             defined: false,
             why: UndefinedWord::Extra,
         }

@@ -38,6 +38,8 @@ pub struct Ending {
     pub restricted: Vec<Restricted>,
     /// The commit, once it was resolved.
     pub commit: Option<String>,
+    /// Deprecated: the name that 0.1.0 had for `commit`.
+    pub revision: Option<String>,
     /// The deployed commit, if `/hosts` stays at it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stays_at: Option<String>,
@@ -85,6 +87,7 @@ impl Ending {
             warnings: [receipt.warnings.as_slice(), &receipt.notes].concat(),
             restricted: receipt.restricted.clone(),
             commit: receipt.revision.as_ref().map(ToString::to_string),
+            revision: receipt.revision.as_ref().map(ToString::to_string),
             stays_at: receipt.stays_at.as_ref().map(ToString::to_string),
             check: receipt.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {

@@ -153,6 +153,7 @@ pub fn blame(
         path: path.as_str().to_owned(),
         key: property.as_ref().map(|(key, _)| key.to_str_lossy().into_owned()),
         commit: revision.as_str().to_owned(),
+        revision: revision.as_str().to_owned(),
         defined: true,
         place: place_of_value,
         others,
@@ -261,6 +262,7 @@ fn of_mount(
         path: path.as_str().to_owned(),
         key: None,
         commit: revision.as_str().to_owned(),
+        revision: revision.as_str().to_owned(),
         defined: true,
         place: PlaceReport {
             file,

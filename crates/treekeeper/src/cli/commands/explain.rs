@@ -6,12 +6,13 @@ use clap::Args;
 use treekeeper_core::explain;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
+use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::Problem;
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
-use crate::cli::stdout::print_bytes;
+use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
   treekeeper explain TK0104            what a diagnostic means, and how to fix it
@@ -38,7 +39,11 @@ pub fn run(global: &Global, options: &ExplainArgs) -> Result<Exit, Problem> {
     let wanted = options.code.join(" ");
     if let Some(exit) = explain::exit(&wanted) {
         match global.json {
-            true => print_ok(ExitPage::of(exit))?,
+            true => {
+                let page = ExitPage::of(exit);
+                // Scripts written for 0.1.0 read the causes from `codes`.
+                print_json(&Reply::new(OutcomeWord::Ok, page.causes.clone(), page))?;
+            }
             false => print_bytes(page::exit(exit).as_bytes())?,
         }
         return Ok(Exit::Done);

@@ -77,6 +77,9 @@ pub struct ExportArgs {
     /// Write values as the original does: u'...' and 3L, and znodes without data as znodes without properties
     #[arg(long)]
     python2: bool,
+    /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
+    #[arg(long, hide = true, conflicts_with = "python2")]
+    plain: bool,
     /// Write nothing unless a tree file can hold all of it
     #[arg(long)]
     strict: bool,

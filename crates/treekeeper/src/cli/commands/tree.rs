@@ -34,6 +34,9 @@ pub struct TreeArgs {
     /// Print values as the original does: u'...' and 3L
     #[arg(long)]
     python2: bool,
+    /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
+    #[arg(long, hide = true, conflicts_with = "python2")]
+    plain: bool,
 }
 
 /// What a program learns beside the tree.

@@ -80,6 +80,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
         "line": 4
       },
       "properties": [],
+      "revision": "<second>",
       "schema": 2
     }
     "#);
@@ -154,6 +155,7 @@ fn what_no_file_defines_is_reported() {
       "defined": false,
       "outcome": "ok",
       "path": "/scratch",
+      "revision": "<second>",
       "schema": 2,
       "why": "foreign"
     }

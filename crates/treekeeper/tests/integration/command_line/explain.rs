@@ -258,7 +258,9 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
       "causes": [
         "TK1008"
       ],
-      "codes": [],
+      "codes": [
+        "TK1008"
+      ],
       "exit": 6,
       "meaning": "the cluster lock is held by another",
       "outcome": "ok",

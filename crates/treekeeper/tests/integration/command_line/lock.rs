@@ -69,6 +69,38 @@ fn lock_show_names_the_holder_and_those_who_wait() {
     assert_snapshot!(shown(&scene, &["lock", "show", "--json"]), @r#"
     {
       "codes": [],
+      "contenders": [
+        {
+          "address": "127.0.0.1:PORT",
+          "created_ms": MILLISECONDS,
+          "data": "0",
+          "ephemeral": true,
+          "lock": "zktools",
+          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
+          "role": "holds",
+          "session": "0xSESSION"
+        },
+        {
+          "address": "127.0.0.1:PORT",
+          "created_ms": MILLISECONDS,
+          "data": "{\"by\":\"jim\"}",
+          "ephemeral": true,
+          "lock": "zktools",
+          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
+          "role": "waits",
+          "session": "0xSESSION"
+        },
+        {
+          "address": null,
+          "created_ms": MILLISECONDS,
+          "data": "\\u{1b}[31m",
+          "ephemeral": false,
+          "lock": "zktools",
+          "node": "/ZktoolsLocks/,hosts/by-hand--9999999999",
+          "role": "waits",
+          "session": null
+        }
+      ],
       "holder": {
         "address": "127.0.0.1:PORT",
         "created_ms": MILLISECONDS,
@@ -189,6 +221,7 @@ fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
     assert_snapshot!(scene.printed(&["lock", "break", &then, "--json"]), @r#"
     {
       "codes": [],
+      "contenders": [],
       "holder": null,
       "outcome": "applied",
       "removed": {

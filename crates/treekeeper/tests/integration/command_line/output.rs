@@ -235,8 +235,8 @@ fn json_says_how_a_sync_ended() {
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(scene.printed(&["plan", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"planned","reasons":[],"schema":2,"warnings":[],
-    "plan":{"counts":{"created":1,"changed":0,"deleted":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
+    {"codes":[],"commit":"<first>","outcome":"planned","reasons":[],"revision":"<first>","schema":2,"warnings":[],
+    "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
     "spared":[],

@@ -2,6 +2,9 @@
 //!
 //! `TREEKEEPER_TEST_SERVER` selects that server. Suites that keep the processors busy for minutes belong in `slow`.
 
+// A failed `unwrap` is a failed test, in helpers too.
+#![allow(clippy::unwrap_used)]
+
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -24,6 +27,7 @@ mod literals;
 mod operating;
 mod other_clients;
 mod plan_laws;
+mod releases;
 mod remembering;
 mod revising;
 mod seed_scenario;

@@ -12,6 +12,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use treekeeper_testkit::wire::client::named_chroot_on;
 
 use crate::support::other_client::OtherClient;
 use crate::support::repository::Repository;
@@ -100,7 +103,10 @@ struct Desk {
 
 impl Desk {
     fn new() -> Desk {
-        let connect = Server::shared().chroot();
+        // The sizes of transactions in the pages count the name of the chroot, so its length is fixed.
+        static DESKS: AtomicU8 = AtomicU8::new(0);
+        let name = format!("d{}", char::from(b'a' + DESKS.fetch_add(1, Ordering::Relaxed)));
+        let connect = named_chroot_on(&Server::shared().address(), &name);
         let repository = Repository::new();
         repository.git(&["config", "receive.denyCurrentBranch", "updateInstead"]);
         repository.git(&["commit", "--quiet", "--allow-empty", "-m", "Trees"]);
@@ -306,11 +312,12 @@ fn every_command_of_the_readme_does_what_it_says() {
 }
 
 /// The commands of README.md that build or install, and what runs the same.
-const ELSEWHERE: [(&str, &str); 4] = [
+const ELSEWHERE: [(&str, &str); 5] = [
     (
         "make demo",
         "crates/treekeeper/tests/integration/command_line/demo.rs",
     ),
+    ("make test", "scripts/test"),
     (
         "make package",
         "crates/treekeeper/tests/integration/command_line/package.rs",

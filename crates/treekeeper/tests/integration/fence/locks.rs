@@ -1,9 +1,9 @@
 //! The lock holder refuses all others, whatever way they take the lock.
 
-use super::support::locks::{OtherClientLock, Style};
-use super::support::scene::KAZOO_LOCK;
-use super::support::treekeeper::Treekeeper;
 use super::*;
+use crate::support::locks::{OtherClientLock, Style};
+use crate::support::scene::KAZOO_LOCK;
+use crate::support::treekeeper::Treekeeper;
 
 const REFUSED: &str = "ERROR Refused to update zookeeper tree, couldn't obtain cluster lock";
 

@@ -22,10 +22,10 @@ use treekeeper_core::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
 use zookeeper_client::{Acl, AuthId, Permission, Stat};
 
-use super::support::mirror::options as git_options;
-use super::support::other_client::{OtherClient, wait};
-use super::support::repository::Repository;
-use super::support::server::Server;
+use crate::support::mirror::options as git_options;
+use crate::support::other_client::{OtherClient, wait};
+use crate::support::repository::Repository;
+use crate::support::server::Server;
 
 /// Properties by path; parents come before their children.
 type Nodes = BTreeMap<String, Map<String, Value>>;

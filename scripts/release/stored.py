@@ -1,0 +1,136 @@
+"""Has a program write each kind of data that it stores, and copies the data into a directory."""
+
+import json
+import shutil
+import socket
+import threading
+from pathlib import Path
+
+from kazoo.client import KazooClient
+
+from .lab import SECOND, TIME_MAX, Lab, open_lab, wait
+
+
+def write(program: Path, record: Path) -> None:
+    (record / "znodes").mkdir()
+    for scene in (synced, half_applied, stopped, pinned, paused, services):
+        with open_lab(program) as lab:
+            lab.output("sync")
+            lab.commit(SECOND)
+            scene(lab, record)
+
+
+def synced(lab: Lab, record: Path) -> None:
+    """The first commit is deployed; a snapshot, a plan of the second commit and a configuration go with it."""
+    lab.output("export --snapshot snapshot.json")
+    lab.output("plan --out plan.json")
+    for name in ("snapshot.json", "plan.json"):
+        shutil.copyfile(lab.home / name, record / name)
+    dump(lab, record, "synced")
+    (record / "repository.txt").write_text(lab.git("fast-export", "main"))
+    rows = json.loads(lab.output("config show --json"))["values"]
+    defaults = (row for row in rows if row["source"]["kind"] == "default" and row["value"] is not None)
+    lines = (f"{row['key']} = {json.dumps(row['value'])}\n" for row in defaults)
+    (record / "configuration.toml").write_text("".join(line for line in lines if is_accepted_alone(lab, line)))
+
+
+def is_accepted_alone(lab: Lab, line: str) -> bool:
+    """Returns whether a line is a valid configuration; some keys may be set only together with others."""
+    (lab.home / "line.toml").write_text(line)
+    return lab.run(f"plan --config line.toml --url {lab.repository}").returncode == 0
+
+
+def half_applied(lab: Lab, record: Path) -> None:
+    """A sync of the second commit is killed after its first batch."""
+    lab.configure("[limits]\ntransaction_operations = 6\nbatch_bytes = 700")
+    client = lab.client()
+
+    def has_begun() -> bool:
+        state = json.loads(client.get("/treekeeper/state")[0])
+        return bool(state["phase"] == "applying" and state["step"] > 0)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(TIME_MAX)
+        sync, _ = lab.start(f"sync --zookeeper 127.0.0.1:{listener.getsockname()[1]}")
+        host, port = lab.address.split(":")
+        with listener.accept()[0] as near, socket.create_connection((host, int(port))) as far:
+            replied = threading.Semaphore(0)
+            threading.Thread(target=relay_replies, args=(far, near, replied), daemon=True).start()
+            # One request at a time, so that the state is known before the next batch is let through.
+            while not has_begun():
+                far.sendall(read_frame(near))
+                replied.acquire(timeout=TIME_MAX)
+            sync.kill()
+    dump(lab, record, "half-applied")
+
+
+def stopped(lab: Lab, record: Path) -> None:
+    lab.output("stop --reason incident")
+    dump(lab, record, "stopped")
+
+
+def pinned(lab: Lab, record: Path) -> None:
+    lab.output("sync")
+    lab.output("rollback 1")
+    dump(lab, record, "pinned")
+
+
+def paused(lab: Lab, record: Path) -> None:
+    lab.output("pause")
+    dump(lab, record, "paused")
+
+
+def services(lab: Lab, record: Path) -> None:
+    """A daemon has deployed the second commit and could not say so; an agent runs it; healing is paused below /db."""
+    if not lab.has("serve"):
+        return
+    made = json.loads(lab.output("token new ops --role operator --json"))
+    (record / "tokens").write_text(made["line"] + "\n")
+    (record / "tokens.bearer").write_text(made["token"] + "\n")
+    lab.configure(
+        '[[notify]]\nname = "pager"\ncommand = ["false"]\nevents = ["synced"]\n'
+        f'[agent]\nhost = "web-1"\nrole = "web"\nrun_directory = "{lab.home}/run"\ndeploy = ["echo", "deployed"]'
+    )
+    client = lab.client()
+    lab.output("pause --heal /db --until 2100-01-01T00:00:00Z --reason repairs")
+    daemon, _ = lab.listen("serve --sync manual")
+    wait("the outbox", lambda: client.exists("/treekeeper/outbox") is not None)
+    lab.output("sync")
+    wait("a notification", lambda: b"pager" in client.get("/treekeeper/outbox")[0])
+    daemon.terminate()
+    daemon.wait(TIME_MAX)
+    lab.output("agent --once")
+    shutil.copytree(lab.home / "run", record / "run-directory")
+    dump(lab, record, "services")
+
+
+def dump(lab: Lab, record: Path, name: str) -> None:
+    """Writes every persistent znode, parents first, with the parts of its stat that treekeeper's data refer to."""
+    lines = [json.dumps(znode) for znode in znodes(lab.client(), "")]
+    (record / "znodes" / f"{name}.json").write_text("[\n" + ",\n".join(lines) + "\n]\n")
+
+
+def znodes(client: KazooClient, parent: str) -> list[dict[str, str | int]]:
+    found: list[dict[str, str | int]] = []
+    for path in sorted(f"{parent}/{name}" for name in client.get_children(parent or "/")):
+        data, stat = client.get(path)
+        if path != "/zookeeper" and not stat.ephemeralOwner:
+            found.append({"path": path, "czxid": stat.czxid, "version": stat.version, "data": (data or b"").decode()})
+            found += znodes(client, path)
+    return found
+
+
+def read_frame(connection: socket.socket) -> bytes:
+    length = connection.recv(4, socket.MSG_WAITALL)
+    if len(length) < 4:
+        raise ConnectionError("the connection was closed")
+    return length + connection.recv(int.from_bytes(length, "big"), socket.MSG_WAITALL)
+
+
+def relay_replies(server: socket.socket, client: socket.socket, replied: threading.Semaphore) -> None:
+    try:
+        while True:
+            client.sendall(read_frame(server))
+            replied.release()
+    except OSError:
+        replied.release()

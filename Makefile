@@ -1,5 +1,5 @@
 # Everything that people and CI run. Each target is a script or one command, so that it can be read and run alone.
-.PHONY: help bench build demo matrix package test torture
+.PHONY: help bench build demo matrix package test test-all torture
 
 # Prints the targets that are explained by two number signs.
 help:
@@ -17,9 +17,13 @@ build:
 package:
 	scripts/package
 
-## make test      run everything that must hold; it installs what that needs, or names it
+## make test      run the gate: lints and every test once; it installs what that needs, or names it
 test:
 	scripts/test
+
+## make test-all  run the gate and the slow suites: memkeeper, torture, 10,000 seeds, the protocol model
+test-all:
+	scripts/test --all
 
 ## make bench     measure speed and memory against budgets: make bench BENCH="10000 --runs 3 --strict"
 bench:

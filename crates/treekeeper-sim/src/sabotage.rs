@@ -2,7 +2,7 @@
 //!
 //! Here, messages between exchanges and the world are altered; `saboteur` alters the conversation of an
 //! operation. Both are here and not behind a switch in the product, so that no release can ever contain them.
-//! `tests/integration/bugs.rs` records what catches each bug, and after how many seeds.
+//! `tests/slow/bugs.rs` records what catches each bug, and after how many seeds.
 
 use std::cell::Cell;
 use std::rc::Rc;

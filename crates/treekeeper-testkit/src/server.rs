@@ -1,4 +1,4 @@
-//! The one server that all tests of a test binary share, of the kind that the environment chooses.
+//! The one server that all tests of a test program share, of the kind that the environment chooses.
 //!
 //! A test doesn't know which kind it is.
 

@@ -1,7 +1,7 @@
 //! A model of treekeeper's lock, fencing and commit protocol, explored completely by stateright.
 //!
 //! It models what docs/internals/protocol.md says and `treekeeper-core/operation` does, and shares no code
-//! with it, so that a bug of the code is not a bug of the model. `tests/integration/protocol.rs` runs it;
+//! with it, so that a bug of the code is not a bug of the model. `tests/slow/protocol.rs` runs it;
 //! each part says what it leaves out.
 
 mod action;

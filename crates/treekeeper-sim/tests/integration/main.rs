@@ -1,6 +1,3 @@
-//! The simulator and the protocol model as tests. `make test` runs `seeds`, `make test-all` every module.
+//! The tests of the simulator that `make test` runs; `make test-all` adds those in `slow`.
 
-mod bugs;
-mod protocol;
-mod rollouts;
 mod seeds;

@@ -1,10 +1,11 @@
-//! Ten thousand seeds of the simulator, none of which may show a violation of I1 to I12, or of S1 to S8 of daemons.
+//! Seeds of the simulator, none of which may show a violation of I1 to I12, or of S1 to S8 of daemons.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 
 use treekeeper_sim::{Options, programme};
 
-const SEEDS: u64 = 10_000;
+/// How many seeds are played, unless `TREEKEEPER_SIM_SEEDS` says otherwise: `make test-all` plays 10,000.
+const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
 const FLOORS: [(&str, u64); 37] = [
@@ -48,14 +49,15 @@ const FLOORS: [(&str, u64); 37] = [
 ];
 
 #[test]
-fn ten_thousand_seeds_hold_every_invariant() {
-    let played = programme::play(0..SEEDS, &Options::default(), false);
+fn seeds_hold_every_invariant() {
+    let seeds = std::env::var("TREEKEEPER_SIM_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"));
+    let played = programme::play(0..seeds, &Options::default(), false);
     if let Some(violation) = played.violations.first() {
         panic!("{violation}");
     }
     let counts = &played.counts;
     for (what, floor) in FLOORS {
-        let least = floor * SEEDS / 1_000;
+        let least = floor * seeds / 1_000;
         assert!(
             counts.get(what) >= least,
             "{what}: {} times only, {least} at least",

@@ -53,6 +53,8 @@ pub struct StatusReport {
     pub holder: Option<CandidateReport>,
     /// Who waits for it.
     pub waiters: Vec<CandidateReport>,
+    /// Deprecated: the holder and the waiters in one list, as 0.1.0 had them.
+    pub lock: Vec<CandidateReport>,
     /// The znodes that may not be read, and that the rest leaves out.
     pub denied: Vec<String>,
     /// The reading that it is based on.
@@ -146,6 +148,7 @@ impl StatusReport {
             rollout: RolloutReport::of(cluster),
             holder: lock.next(),
             waiters: lock.collect(),
+            lock: contenders.iter().map(CandidateReport::of).collect(),
             denied: cluster
                 .denied
                 .iter()

@@ -74,7 +74,7 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
         set: 2,
         delete: 3,
     }));
-    insta::assert_snapshot!(serde_json::to_value(&known).unwrap(), @r#"{"ahead":null,"commit":null,"denied":[],"drift":{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1},"files":null,"holder":null,"hosts":[{"behind":true,"error":null,"name":"a","version":null}],"missing":[],"orphans":null,"paused":false,"pauses":[],"rollout":null,"state":null,"status":"Converging: 0 of 1 hosts at v1.","stop":null,"stopped":false,"version":"v1","waiters":[]}"#);
+    insta::assert_snapshot!(serde_json::to_value(&known).unwrap(), @r#"{"ahead":null,"commit":null,"denied":[],"drift":{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1},"files":null,"holder":null,"hosts":[{"behind":true,"error":null,"name":"a","version":null}],"lock":[],"missing":[],"orphans":null,"paused":false,"pauses":[],"rollout":null,"state":null,"status":"Converging: 0 of 1 hosts at v1.","stop":null,"stopped":false,"version":"v1","waiters":[]}"#);
     let unknown = report(Drift::Unknown(NoDrift::NoRepository));
     assert_eq!(
         serde_json::to_value(&unknown.drift).unwrap(),

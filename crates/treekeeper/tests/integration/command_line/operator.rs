@@ -382,6 +382,16 @@ fn status_shows_hosts_and_what_ails_them() {
           "version": "<first>"
         }
       ],
+      "lock": [
+        {
+          "created_ms": MILLISECONDS,
+          "data": "0",
+          "ephemeral": true,
+          "lock": "zktools",
+          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
+          "session": "0xSESSION"
+        }
+      ],
       "missing": [],
       "orphans": [],
       "outcome": "ok",
@@ -453,6 +463,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "files": null,
       "holder": null,
       "hosts": [],
+      "lock": [],
       "missing": [],
       "orphans": null,
       "outcome": "ok",

@@ -245,8 +245,8 @@ fn json_says_how_a_sync_ended() {
     }
     "#);
     assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"applied","reasons":[],"schema":2,"warnings":[],
-    "plan":{"counts":{"created":1,"changed":0,"deleted":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
+    {"codes":[],"commit":"<first>","outcome":"applied","reasons":[],"revision":"<first>","schema":2,"warnings":[],
+    "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
     "spared":[],
@@ -255,14 +255,14 @@ fn json_says_how_a_sync_ended() {
     }
     "#);
     assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"schema":2,"warnings":[],
+    {"codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":null}
     "#);
     scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let refused = scene.treekeeper.run(&["sync", "--json"]).expect(4);
     assert_snapshot!(scene.words(&refused.stdout), @r#"
-    {"codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"schema":2,"warnings":[],
+    {"codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"revision":"<second>","schema":2,"warnings":[],
     "plan":null}
     "#);
 }

@@ -12,8 +12,7 @@ use super::Release;
 /// Facts of 0.1.0 that 0.2.0 contradicts, as the start of a line and a part of its rest. docs/upgrading.md has each.
 ///
 /// Later releases have no such list.
-const CONTRADICTED: [(&str, &str); 6] = [
-    ("json of `status`", ": .lock"),
+const CONTRADICTED: [(&str, &str); 5] = [
     ("json of `blame /shop", ": .commit"),
     ("json of `get /shop`", ""),
     ("json of `explain`", ": .codes[]"),

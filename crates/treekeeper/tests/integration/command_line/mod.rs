@@ -71,6 +71,7 @@ mod serve_reads;
 mod server_checks;
 mod service;
 mod signals;
+mod status;
 mod statuses;
 mod stops;
 mod transport;

@@ -1,0 +1,211 @@
+//! `status`: what it says of hosts, the lock, and an empty or damaged cluster.
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+use crate::support::locks::{OtherClientLock, Style};
+
+const GOOD: &str = "/a\n  n = 1\n";
+
+#[test]
+fn status_shows_hosts_and_what_ails_them() {
+    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let id = scene.session.json("/hosts")["version"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    scene
+        .session
+        .create("/hosts/web-1", format!("{{\"version\":\"{id}\"}}").as_bytes());
+    assert_snapshot!(scene.printed(&["status"]), @"
+    Converged: 1 of 1 hosts at <first short>.
+    version   <first>
+    deployed  <first short> by MACHINE at TIME
+    drift     none
+    branch    is deployed, as of 0s ago (--fetch asks git)
+    lock      free
+    host      web-1  <first short>
+    ");
+    scene.session.create(
+        "/hosts/web-2",
+        br#"{"version":"old","error":"no space\u001b[31m"}"#,
+    );
+    scene.session.create("/hosts/web-3", b"raw");
+    scene
+        .session
+        .create("/hosts/web-4", br#"{"version =>":"/hosts/web-1"}"#);
+    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    lock.hold();
+    assert_snapshot!(scene.printed(&["status"]), @r"
+    Converging: 2 of 4 hosts at <first short>.
+    version   <first>
+    deployed  <first short> by MACHINE at TIME
+    drift     none
+    branch    is deployed, as of 0s ago (--fetch asks git)
+    lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
+    host      web-1  <first short>
+    host      web-2  old  behind  error: no space\u{1b}[31m
+    host      web-3  no version  behind
+    host      web-4  <first short>
+    ");
+    assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
+    {
+      "ahead": {
+        "asked_ms": MILLISECONDS,
+        "commits": 0,
+        "target": "<first>"
+      },
+      "codes": [],
+      "commit": "<first>",
+      "denied": [],
+      "drift": {
+        "changed": 0,
+        "created": 0,
+        "deleted": 0,
+        "extra": 0,
+        "missing": 0
+      },
+      "files": null,
+      "holder": {
+        "created_ms": MILLISECONDS,
+        "data": "0",
+        "ephemeral": true,
+        "lock": "zktools",
+        "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
+        "session": "0xSESSION"
+      },
+      "hosts": [
+        {
+          "behind": false,
+          "error": null,
+          "name": "web-1",
+          "version": "<first>"
+        },
+        {
+          "behind": true,
+          "error": "no space\\u{1b}[31m",
+          "name": "web-2",
+          "version": "old"
+        },
+        {
+          "behind": true,
+          "error": null,
+          "name": "web-3",
+          "version": null
+        },
+        {
+          "behind": false,
+          "error": null,
+          "name": "web-4",
+          "version": "<first>"
+        }
+      ],
+      "lock": [
+        {
+          "created_ms": MILLISECONDS,
+          "data": "0",
+          "ephemeral": true,
+          "lock": "zktools",
+          "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
+          "session": "0xSESSION"
+        }
+      ],
+      "missing": [],
+      "orphans": [],
+      "outcome": "ok",
+      "paused": false,
+      "pauses": [],
+      "rollout": null,
+      "schema": 2,
+      "state": {
+        "at": "TIME",
+        "by": "MACHINE",
+        "commit": "<first>",
+        "from": null,
+        "generation": 1,
+        "grants": {
+          "adopt": false,
+          "allow_delete": null,
+          "allow_rewind": false,
+          "commit": "",
+          "prune_roots": false
+        },
+        "lock": "zktools",
+        "meaning": {
+          "overlay": "merge",
+          "path": "."
+        },
+        "outcomes": [
+          {
+            "commit": "<first>",
+            "step": 0,
+            "sync_id": "HEX"
+          }
+        ],
+        "phase": "clean",
+        "pinned": null,
+        "repository": "<first>",
+        "schema": 1,
+        "seen": "<first>",
+        "seen_sha256": "HEX",
+        "step": 0,
+        "steps": 0,
+        "stop": null,
+        "sync_id": "HEX",
+        "to": null,
+        "tree_sha256": "HEX"
+      },
+      "status": "Converging: 2 of 4 hosts at <first short>.",
+      "stop": null,
+      "stopped": false,
+      "version": "<first>",
+      "waiters": []
+    }
+    "#);
+}
+
+#[test]
+fn status_of_an_empty_cluster_and_of_a_damaged_one() {
+    let scene = Scene::new();
+    assert_snapshot!(scene.printed(&["status"]), @r"
+    Never synced: there is no /hosts.
+    lock      free
+    ");
+    assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
+    {
+      "ahead": null,
+      "codes": [],
+      "commit": null,
+      "denied": [],
+      "drift": null,
+      "files": null,
+      "holder": null,
+      "hosts": [],
+      "lock": [],
+      "missing": [],
+      "orphans": null,
+      "outcome": "ok",
+      "paused": false,
+      "pauses": [],
+      "rollout": null,
+      "schema": 2,
+      "state": null,
+      "status": "Never synced: there is no /hosts.",
+      "stop": null,
+      "stopped": false,
+      "version": "initial",
+      "waiters": []
+    }
+    "#);
+    scene.session.create("/hosts", b"raw");
+    assert_snapshot!(scene.printed(&["status"]), @r"
+    Broken: /hosts holds data that are not a JSON object.
+    lock      free
+    ");
+    scene.session.set("/hosts", br#"{"version":0}"#);
+    assert_snapshot!(scene.printed(&["status"]), @r"
+    At 0, no hosts.
+    version   0
+    lock      free
+    ");
+}

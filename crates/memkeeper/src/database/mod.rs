@@ -5,45 +5,31 @@
 //! Every reply, error code and index is that of Apache ZooKeeper 3.8; a differential test holds it.
 
 mod access;
-mod acl;
 mod backup;
 mod calls;
 mod commit;
 mod connections;
-mod data;
 mod dialect;
-mod error;
 mod events;
 mod nodes;
 mod paths;
 mod reads;
-mod request;
-mod response;
 mod sessions;
-mod stat;
 mod watches;
 mod writes;
 
 use std::collections::BTreeSet;
 
-pub use acl::{Acl, Identity, Permissions};
 pub use backup::{Backup, Restored};
-pub use data::Data;
 pub use dialect::Dialect;
-pub use error::ErrorCode;
-pub use request::{
-    AddWatchMode, Check, Create, CreateMode, CreateReply, Delete, Reads, Request, SetData, Unread, WatchKind,
-    Watches, Write,
+pub use treekeeper_wire::message::{
+    Acl, AddWatchMode, Check, Connect, Create, CreateMode, CreateReply, Data, Delete, ErrorCode, EventKind,
+    Identity, MultiResult, Permissions, Reads, Reply, Request, Response, SessionId, SetData, Stat, Unread,
+    WatchKind, Watches, Write,
 };
-pub use response::{MultiResult, Reply, Response};
-pub use stat::Stat;
 
 /// Milliseconds since 1970, as far as the caller says.
 pub type Millis = i64;
-
-/// A session: 64 bits that the server chose, printed as `0x...`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SessionId(pub i64);
 
 /// One connection of a client; a session may come back on another one.
 ///
@@ -109,21 +95,6 @@ impl DatabaseOptions {
     }
 }
 
-/// The first frame of a connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Connect {
-    /// The last transaction that the client has seen; a server that is behind it refuses.
-    pub last_zxid_seen: i64,
-    /// What the client asks for, in milliseconds.
-    pub timeout: i32,
-    /// The session to come back to; 0 for a new one.
-    pub session: SessionId,
-    /// Proof that the session is the client's; 16 bytes.
-    pub password: Vec<u8>,
-    /// Whether a read-only server would do.
-    pub read_only: bool,
-}
-
 /// How a connection began.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Connected {
@@ -141,15 +112,6 @@ pub enum Connected {
     Expired,
     /// The client has seen later transactions than this server: the connection ends without a reply.
     Ahead,
-}
-
-/// What happened to a watched node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum EventKind {
-    Created = 1,
-    Deleted = 2,
-    DataChanged = 3,
-    ChildrenChanged = 4,
 }
 
 /// A watch that fired.

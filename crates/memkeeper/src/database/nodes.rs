@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::data::Data;
+use super::Data;
 use super::{Acl, Millis, SessionId, Stat};
 
 /// Where a node is in the arena.

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Data;
 use super::access::{self, AclTable};
-use super::data::Data;
 use super::nodes::{Node, NodeId, Nodes, Owner};
 use super::{
     Acl, Applied, Check, Create, CreateMode, Delete, Dialect, ErrorCode, Identity, Millis, Permissions,

@@ -5,7 +5,6 @@
 mod dialect;
 mod faults;
 mod hostile;
-mod other_client;
 mod raw;
 mod sessions;
 mod words;

@@ -5,7 +5,7 @@
 
 use super::jute::Reader;
 use super::{Malformed, Operation};
-use crate::database::{
+use crate::message::{
     AddWatchMode, Check, Create, CreateMode, CreateReply, Delete, ErrorCode, Reads, Request, SetData,
     WatchKind, Watches, Write,
 };

@@ -3,45 +3,45 @@
 //! Which fields a message has is not known here.
 
 use super::Malformed;
-use crate::database::{Acl, Data, Identity, Permissions, Stat};
+use crate::message::{Acl, Data, Identity, Permissions, Stat};
 
 /// The fewest bytes of a string in a vector: its length.
 const STRING_BYTES_MIN: usize = 4;
 /// The fewest bytes of an ACL entry: permissions and two lengths.
 const ACL_BYTES_MIN: usize = 12;
 /// Bytes of a stat.
-pub(super) const STAT_BYTES: usize = 68;
+pub(crate) const STAT_BYTES: usize = 68;
 
 /// What is left of a message to read.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(message: &'a [u8]) -> Reader<'a> {
+    pub(crate) fn new(message: &'a [u8]) -> Reader<'a> {
         Reader { rest: message }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.rest.is_empty()
     }
 
-    pub(super) fn int(&mut self) -> Result<i32, Malformed> {
+    pub(crate) fn int(&mut self) -> Result<i32, Malformed> {
         Ok(i32::from_be_bytes(self.array()?))
     }
 
-    pub(super) fn long(&mut self) -> Result<i64, Malformed> {
+    pub(crate) fn long(&mut self) -> Result<i64, Malformed> {
         Ok(i64::from_be_bytes(self.array()?))
     }
 
     /// Everything but 0 is true, as in the real server.
-    pub(super) fn bool(&mut self) -> Result<bool, Malformed> {
+    pub(crate) fn bool(&mut self) -> Result<bool, Malformed> {
         Ok(self.array::<1>()? != [0])
     }
 
     /// Reads bytes; `None` is null.
-    pub(super) fn bytes(&mut self) -> Result<Option<&'a [u8]>, Malformed> {
+    pub(crate) fn bytes(&mut self) -> Result<Option<&'a [u8]>, Malformed> {
         let length = match self.int()? {
             -1 => return Ok(None),
             length => usize::try_from(length).map_err(|_| Malformed::Length)?,
@@ -52,31 +52,31 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads text; what is no UTF-8 is replaced, as the real server does.
-    pub(super) fn text(&mut self) -> Result<Option<String>, Malformed> {
+    pub(crate) fn text(&mut self) -> Result<Option<String>, Malformed> {
         let bytes = self.bytes()?;
         Ok(bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned()))
     }
 
-    pub(super) fn data(&mut self) -> Result<Data, Malformed> {
+    pub(crate) fn data(&mut self) -> Result<Data, Malformed> {
         Ok(self.bytes()?.into())
     }
 
-    pub(super) fn text_or_empty(&mut self) -> Result<String, Malformed> {
+    pub(crate) fn text_or_empty(&mut self) -> Result<String, Malformed> {
         Ok(self.text()?.unwrap_or_default())
     }
 
-    pub(super) fn text_not_null(&mut self) -> Result<String, Malformed> {
+    pub(crate) fn text_not_null(&mut self) -> Result<String, Malformed> {
         self.text()?.ok_or(Malformed::Null)
     }
 
     /// Reads texts, none of which may be null, nor the vector.
-    pub(super) fn texts(&mut self) -> Result<Vec<String>, Malformed> {
+    pub(crate) fn texts(&mut self) -> Result<Vec<String>, Malformed> {
         let count = self.count(STRING_BYTES_MIN)?.ok_or(Malformed::Null)?;
         (0..count).map(|_| self.text_not_null()).collect()
     }
 
     /// Reads an ACL; nulls are empty, which no database accepts.
-    pub(super) fn acls(&mut self) -> Result<Vec<Acl>, Malformed> {
+    pub(crate) fn acls(&mut self) -> Result<Vec<Acl>, Malformed> {
         let count = self.count(ACL_BYTES_MIN)?.unwrap_or(0);
         (0..count).map(|_| self.acl()).collect()
     }
@@ -90,14 +90,30 @@ impl<'a> Reader<'a> {
         })
     }
 
-    pub(super) fn identity(&mut self) -> Result<Identity, Malformed> {
+    pub(crate) fn identity(&mut self) -> Result<Identity, Malformed> {
         let scheme = self.text_or_empty()?;
         let id = self.text_or_empty()?;
         Ok(Identity { scheme, id })
     }
 
+    pub(crate) fn stat(&mut self) -> Result<Stat, Malformed> {
+        Ok(Stat {
+            czxid: self.long()?,
+            mzxid: self.long()?,
+            ctime: self.long()?,
+            mtime: self.long()?,
+            version: self.int()?,
+            cversion: self.int()?,
+            aversion: self.int()?,
+            ephemeral_owner: self.long()?,
+            data_length: self.int()?,
+            num_children: self.int()?,
+            pzxid: self.long()?,
+        })
+    }
+
     /// Reads how many items follow; more than the rest of the message can hold are refused before any is read.
-    pub(super) fn count(&mut self, item_bytes_min: usize) -> Result<Option<usize>, Malformed> {
+    pub(crate) fn count(&mut self, item_bytes_min: usize) -> Result<Option<usize>, Malformed> {
         let count = match self.int()? {
             -1 => return Ok(None),
             // Other negative counts are as good as 0 to the real server.
@@ -117,7 +133,7 @@ impl<'a> Reader<'a> {
 }
 
 /// A frame that is written to the end of a buffer; [`Writer::finish`] sets its length.
-pub(super) struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     buffer: &'a mut Vec<u8>,
     start: usize,
     encoding: Encoding,
@@ -133,13 +149,22 @@ enum Encoding {
 
 impl<'a> Writer<'a> {
     /// Begins a frame of a client, whose text is UTF-8.
-    pub(super) fn frame(buffer: &'a mut Vec<u8>) -> Writer<'a> {
+    pub(crate) fn frame(buffer: &'a mut Vec<u8>) -> Writer<'a> {
         Writer::begin(buffer, Encoding::Utf8)
     }
 
     /// Begins a frame of a server, whose text is almost UTF-8.
-    pub(super) fn server_frame(buffer: &'a mut Vec<u8>) -> Writer<'a> {
+    pub(crate) fn server_frame(buffer: &'a mut Vec<u8>) -> Writer<'a> {
         Writer::begin(buffer, Encoding::Surrogates)
+    }
+
+    /// Continues a frame of a client that is alone in its buffer.
+    pub(crate) fn continued(buffer: &'a mut Vec<u8>) -> Writer<'a> {
+        Writer {
+            buffer,
+            start: 0,
+            encoding: Encoding::Utf8,
+        }
     }
 
     fn begin(buffer: &'a mut Vec<u8>, encoding: Encoding) -> Writer<'a> {
@@ -152,55 +177,67 @@ impl<'a> Writer<'a> {
         }
     }
 
-    pub(super) fn finish(self) {
+    pub(crate) fn finish(self) {
         let message = self.start + 4;
         let length = length_of(self.buffer.len() - message);
         self.buffer[self.start..message].copy_from_slice(&length.to_be_bytes());
     }
 
-    pub(super) fn int(&mut self, value: i32) {
+    pub(crate) fn int(&mut self, value: i32) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
-    pub(super) fn long(&mut self, value: i64) {
+    pub(crate) fn long(&mut self, value: i64) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
-    pub(super) fn bool(&mut self, value: bool) {
+    pub(crate) fn bool(&mut self, value: bool) {
         self.buffer.push(u8::from(value));
     }
 
-    pub(super) fn bytes(&mut self, value: &[u8]) {
+    pub(crate) fn bytes(&mut self, value: &[u8]) {
         self.int(length_of(value.len()));
         self.buffer.extend_from_slice(value);
     }
 
-    pub(super) fn data(&mut self, value: &Data) {
+    pub(crate) fn data(&mut self, value: &Data) {
         match value.is_null() {
             true => self.null(),
             false => self.bytes(value),
         }
     }
 
-    pub(super) fn text(&mut self, value: &str) {
+    pub(crate) fn text(&mut self, value: &str) {
         match self.encoding == Encoding::Surrogates && wide_characters(value) > 0 {
             true => self.bytes(&with_surrogates(value)),
             false => self.bytes(value.as_bytes()),
         }
     }
 
-    pub(super) fn null(&mut self) {
+    /// Writes `path` as it is below `chroot`, which is empty or a path.
+    pub(crate) fn path(&mut self, chroot: &str, path: &str) {
+        let path = if path == "/" && !chroot.is_empty() {
+            ""
+        } else {
+            path
+        };
+        self.int(length_of(chroot.len() + path.len()));
+        self.buffer.extend_from_slice(chroot.as_bytes());
+        self.buffer.extend_from_slice(path.as_bytes());
+    }
+
+    pub(crate) fn null(&mut self) {
         self.int(-1);
     }
 
-    pub(super) fn texts(&mut self, values: &[String]) {
+    pub(crate) fn texts(&mut self, values: &[String]) {
         self.int(length_of(values.len()));
         for value in values {
             self.text(value);
         }
     }
 
-    pub(super) fn acls(&mut self, acls: &[Acl]) {
+    pub(crate) fn acls(&mut self, acls: &[Acl]) {
         self.int(length_of(acls.len()));
         for acl in acls {
             self.int(acl.permissions.0);
@@ -208,12 +245,12 @@ impl<'a> Writer<'a> {
         }
     }
 
-    pub(super) fn identity(&mut self, identity: &Identity) {
+    pub(crate) fn identity(&mut self, identity: &Identity) {
         self.text(&identity.scheme);
         self.text(&identity.id);
     }
 
-    pub(super) fn stat(&mut self, stat: &Stat) {
+    pub(crate) fn stat(&mut self, stat: &Stat) {
         for value in [stat.czxid, stat.mzxid, stat.ctime, stat.mtime] {
             self.long(value);
         }
@@ -228,7 +265,7 @@ impl<'a> Writer<'a> {
 }
 
 /// Returns how many bytes a text is in a frame of a server.
-pub(super) fn server_text_bytes(text: &str) -> usize {
+pub(crate) fn server_text_bytes(text: &str) -> usize {
     // Six bytes instead of four.
     text.len() + 2 * wide_characters(text)
 }
@@ -257,6 +294,6 @@ fn three_bytes(unit: u16) -> [u8; 3] {
 }
 
 /// Returns a length as it is on the wire; the server refuses to encode what comes near to 2^31 bytes.
-pub(super) fn length_of(length: usize) -> i32 {
+pub(crate) fn length_of(length: usize) -> i32 {
     i32::try_from(length).unwrap_or(i32::MAX)
 }

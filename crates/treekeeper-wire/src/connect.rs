@@ -4,10 +4,10 @@
 
 use super::Malformed;
 use super::jute::{Reader, Writer};
-use crate::database::{Connect, SessionId};
+use crate::message::{Connect, SessionId};
 
 /// Bytes of a session's password.
-const PASSWORD_BYTES: usize = 16;
+pub(crate) const PASSWORD_BYTES: usize = 16;
 
 /// Whether the client knows of read-only servers, so that the reply has a byte for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

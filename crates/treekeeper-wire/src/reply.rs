@@ -4,7 +4,7 @@
 
 use super::jute::{STAT_BYTES, Writer, server_text_bytes};
 use super::{Header, Operation};
-use crate::database::{ErrorCode, EventKind, MultiResult, Reply, Response};
+use crate::message::{ErrorCode, EventKind, MultiResult, Reply, Response};
 
 /// The number of a frame that reports a watch event.
 pub const XID_EVENT: i32 = -1;

@@ -1,5 +1,7 @@
 //! Who may do what with a node: the schemes world, auth, digest and ip.
 
+use std::ops::BitOr;
+
 /// Bits of what an ACL grants: READ 1, WRITE 2, CREATE 4, DELETE 8, ADMIN 16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Permissions(pub i32);
@@ -31,18 +33,46 @@ impl Permissions {
     pub const ADMIN: Permissions = Permissions(16);
     /// Everything.
     pub const ALL: Permissions = Permissions(31);
+
+    /// Returns whether all of `wanted` are among these.
+    pub fn has(self, wanted: Permissions) -> bool {
+        self.0 & wanted.0 == wanted.0
+    }
+}
+
+impl BitOr for Permissions {
+    type Output = Permissions;
+
+    fn bitor(self, other: Permissions) -> Permissions {
+        Permissions(self.0 | other.0)
+    }
 }
 
 impl Acl {
+    /// Returns the entry that grants `permissions` to an id of a scheme.
+    pub fn new(permissions: Permissions, scheme: &str, id: &str) -> Acl {
+        let identity = Identity {
+            scheme: scheme.to_owned(),
+            id: id.to_owned(),
+        };
+        Acl {
+            permissions,
+            identity,
+        }
+    }
+
+    /// Returns the entry that grants `permissions` to anyone.
+    pub fn anyone(permissions: Permissions) -> Acl {
+        Acl::new(permissions, "world", "anyone")
+    }
+
     /// Returns the ACL that lets anyone do everything.
     pub fn open() -> Vec<Acl> {
-        let identity = Identity {
-            scheme: "world".to_owned(),
-            id: "anyone".to_owned(),
-        };
-        vec![Acl {
-            permissions: Permissions::ALL,
-            identity,
-        }]
+        vec![Acl::anyone(Permissions::ALL)]
+    }
+
+    /// Returns the ACL that lets the identities of the connection do everything, and others nothing.
+    pub fn creator() -> Vec<Acl> {
+        vec![Acl::new(Permissions::ALL, "auth", "")]
     }
 }

@@ -1,12 +1,15 @@
 //! ZooKeeper's protocol: frames, requests, replies and events as bytes (jute), byte for byte as Apache ZooKeeper 3.8.
 //!
 //! Pure: bytes in, values out. Nothing here panics on any input or allocates by a length that it only read: every
-//! decoder returns [`Malformed`] instead. What a request does is the database's matter, when bytes move the server's.
+//! decoder returns [`Malformed`] instead. What a request does, and when bytes move, is up to servers and clients.
+//! The functions at the top are those of a server, and [`client`] has their counterparts.
 //! Fields that are null on the wire (length -1) are read as empty ones where the real server accepts null.
 
+pub mod client;
 mod connect;
 mod frame;
 mod jute;
+pub mod message;
 mod operation;
 mod reply;
 mod request;
@@ -19,7 +22,7 @@ pub use reply::{
 };
 pub use request::{Header, decode_header, decode_request, decode_sasl};
 
-use crate::database::ErrorCode;
+use crate::message::ErrorCode;
 
 /// Why bytes are no message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

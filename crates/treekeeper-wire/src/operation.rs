@@ -2,7 +2,7 @@
 //!
 //! Only numbers: the fields of each are in `request` and `reply`.
 
-use crate::database::{Create, CreateMode, CreateReply, Reads, Request, Watches, Write};
+use crate::message::{Create, CreateMode, CreateReply, Reads, Request, Watches, Write};
 
 /// An operation that is known, with its number.
 #[allow(missing_docs, reason = "the names are those of ZooKeeper's documentation")]

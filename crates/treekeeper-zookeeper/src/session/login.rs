@@ -1,0 +1,113 @@
+//! What a new connection needs before it carries requests: its identities, then its watches.
+
+use std::time::Duration;
+
+use treekeeper_wire::Operation;
+use treekeeper_wire::client::{self, ReplyHeader};
+use treekeeper_wire::message::{ErrorCode, Request};
+
+use super::{Output, Phase, Session, State, WatchEvent};
+use crate::error::End;
+use crate::sasl::{SaslError, Step};
+
+/// The numbers of requests that belong to the connection. Servers repeat any, but ClickHouse Keeper expects the first.
+pub(super) const XID_AUTH: i32 = -4;
+pub(super) const XID_SET_WATCHES: i32 = -8;
+const XID_SASL: i32 = 0;
+/// No mechanism needs this many responses.
+const RESPONSES_MAX: usize = 16;
+
+impl<T> Session<T> {
+    /// Takes the step that the SASL mechanism made of the last [`Output::Challenge`].
+    pub fn respond(&mut self, step: Result<Step, SaslError>, now: Duration) {
+        let Phase::Challenged(responses) = self.phase else {
+            return;
+        };
+        let (token, is_last) = match step {
+            Ok(Step::Respond(token)) => (token, false),
+            Ok(Step::Finish(token)) => (token, true),
+            Ok(Step::Done) => return self.authenticate(now),
+            Err(SaslError::Unavailable(_)) => return self.disconnected(),
+            Err(failed) => return self.refuse(End::Sasl(failed)),
+        };
+        client::encode_sasl(&mut self.outgoing, XID_SASL, &token);
+        self.phase = Phase::Responded(responses + 1, is_last);
+    }
+
+    pub(super) fn log_in(&mut self, now: Duration) {
+        if !self.has_sasl {
+            self.authenticate(now);
+        } else if self.features.may_send(Operation::Sasl) {
+            self.challenge(0, &[]);
+        } else {
+            self.refuse(End::NoSasl);
+        }
+    }
+
+    /// Takes the reply to a SASL response or to the digest credentials.
+    pub(super) fn login_reply(&mut self, header: ReplyHeader, body: &[u8], now: Duration) {
+        let error = ErrorCode::from_code(header.error);
+        match (&self.phase, header.xid) {
+            _ if matches!(error, Some(ErrorCode::AuthFailed | ErrorCode::AuthRequired)) => {
+                self.end(End::AuthFailed);
+            }
+            (Phase::Authenticating, XID_AUTH) if header.error == 0 => self.restore(now),
+            (&Phase::Responded(responses, is_last), XID_SASL) if header.error == 0 => {
+                match client::decode_sasl_token(body) {
+                    Ok(_) if is_last => self.authenticate(now),
+                    Ok(Some(token)) if responses < RESPONSES_MAX => self.challenge(responses, token),
+                    // A server without SASL, or with `allowSaslFailedClients`, reports no error and would go on
+                    // with an anonymous connection.
+                    Ok(None) if responses == 1 => self.refuse(End::NoSasl),
+                    Ok(_) => self.refuse(End::AuthFailed),
+                    Err(_) => self.disconnected(),
+                }
+            }
+            _ => self.disconnected(),
+        }
+    }
+
+    fn challenge(&mut self, responses: usize, token: &[u8]) {
+        self.phase = Phase::Challenged(responses);
+        self.outputs.push_back(Output::Challenge(token.to_vec()));
+    }
+
+    fn authenticate(&mut self, now: Duration) {
+        let Some(digest) = &self.digest else {
+            return self.restore(now);
+        };
+        let request = Request::Auth {
+            scheme: "digest".to_owned(),
+            credential: digest.clone().into_bytes(),
+        };
+        client::encode_request(&mut self.outgoing, XID_AUTH, &request);
+        self.phase = Phase::Authenticating;
+    }
+
+    /// Restores the watches, which needs the identities: a server reports only what the connection may read.
+    fn restore(&mut self, now: Duration) {
+        for watches in self.watches.to_restore() {
+            let relative_zxid = self.last_zxid;
+            let request = Request::SetWatches {
+                relative_zxid,
+                watches,
+            };
+            client::encode_request(&mut self.outgoing, XID_SET_WATCHES, &request);
+        }
+        self.phase = Phase::Ready;
+        self.emit(self.watches.tell_persistent(&WatchEvent::Restored));
+        let state = if self.is_read_only {
+            State::ReadOnly
+        } else {
+            State::Connected
+        };
+        self.outputs.push_back(Output::State(state));
+        self.flush(now);
+    }
+
+    /// Ends a session that the server would keep, and tells the server, so that its ephemeral znodes go at once.
+    pub(super) fn refuse(&mut self, end: End) {
+        client::encode_request(&mut self.outgoing, 1, &Request::CloseSession);
+        self.end(end);
+    }
+}

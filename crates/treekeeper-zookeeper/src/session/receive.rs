@@ -1,0 +1,106 @@
+//! What a session makes of the bytes that a server sends. Nothing in them is trusted.
+
+use std::time::Duration;
+
+use treekeeper_wire::client::{self, ReplyHeader};
+use treekeeper_wire::message::ErrorCode;
+use treekeeper_wire::{Frame, Operation, XID_EVENT, XID_PING, next_frame};
+
+use super::login::XID_SET_WATCHES;
+use super::{Phase, REPLY_BYTES_MAX, Session, decode_answer};
+use crate::error::{End, Error};
+
+impl<T> Session<T> {
+    /// Takes the complete frames at the start of `input`, and returns how many bytes they had.
+    pub fn receive(&mut self, input: &[u8], now: Duration) -> usize {
+        // Part of a long reply is a sign of life too.
+        if self.has_connection() {
+            self.last_heard = Some(now);
+        }
+        let mut rest = input;
+        while self.has_connection() {
+            match next_frame(rest, REPLY_BYTES_MAX) {
+                Ok(Frame::Whole { message, used }) => {
+                    rest = &rest[used..];
+                    self.frame(message, now);
+                }
+                Ok(Frame::Needs(_)) => break,
+                Err(_) => self.refuse_length(),
+            }
+        }
+        input.len() - rest.len()
+    }
+
+    /// The next frame cannot be found after a length that is refused, so the connection goes with it.
+    fn refuse_length(&mut self) {
+        let oldest = self.pending.pop_front();
+        self.lose_connection_at(oldest, Error::ReplyTooLong);
+    }
+
+    fn frame(&mut self, message: &[u8], now: Duration) {
+        let Ok((header, body)) = client::decode_reply_header(message) else {
+            return self.disconnected();
+        };
+        if self.phase != Phase::Ready {
+            return self.login_reply(header, body, now);
+        }
+        match ErrorCode::from_code(header.error) {
+            Some(ErrorCode::SessionExpired) => return self.end(End::Expired),
+            Some(ErrorCode::AuthRequired) => return self.end(End::AuthRequired),
+            Some(ErrorCode::SessionMoved | ErrorCode::ConnectionLoss) => return self.disconnected(),
+            _ => {}
+        }
+        match header.xid {
+            XID_PING => {}
+            XID_EVENT => match client::decode_event(message) {
+                Ok((kind, path)) => {
+                    let fired = self.watches.fire(kind, &path);
+                    self.emit(fired);
+                }
+                // The watches are told that they may have missed something.
+                Err(_) => self.disconnected(),
+            },
+            XID_SET_WATCHES if header.error == 0 => {}
+            XID_SET_WATCHES => self.refuse(End::WatchesRefused),
+            _ => self.reply(header, body),
+        }
+    }
+
+    fn reply(&mut self, header: ReplyHeader, body: &[u8]) {
+        let place = self.pending.iter().position(|pending| pending.xid == header.xid);
+        // A server refuses an unknown request at once, ahead of earlier ones, and then closes the connection.
+        if let Some(place) = place
+            && header.error == ErrorCode::Unimplemented.code()
+            && self.features.refused(self.pending[place].operation)
+        {
+            let unknown = self.pending.remove(place);
+            return self.lose_connection_at(unknown, Error::Server(ErrorCode::Unimplemented));
+        }
+        let Some(pending) = place
+            .filter(|place| *place == 0)
+            .and_then(|_| self.pending.pop_front())
+        else {
+            return self.disconnected();
+        };
+        if pending.operation == Operation::CloseSession {
+            return self.end(End::Closed);
+        }
+        self.last_zxid = self.last_zxid.max(header.zxid);
+        let result = match header.error {
+            0 => decode_answer(body, pending.operation, pending.operations).map_err(Error::from),
+            code => Err(Error::of_code(code)),
+        };
+        if result.is_ok() {
+            self.features.answered(pending.operation);
+        }
+        self.complete(pending, result);
+    }
+
+    /// Fails one request with its own error, and the others with the connection.
+    fn lose_connection_at(&mut self, culprit: Option<super::Pending<T>>, error: Error) {
+        self.disconnected();
+        if let Some(pending) = culprit {
+            self.complete(pending, Err(error));
+        }
+    }
+}

@@ -3,6 +3,8 @@
 //! `crates/treekeeper/tests/integration/fuzz_twins.rs` includes this file and runs the same functions in the gate, over
 //! the seed corpus, the inputs that were found, and random bytes.
 
+mod replies;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -17,6 +19,8 @@ use treekeeper_core::model::{
 use treekeeper_core::plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_core::treefile::{FileTree, ParseLimits, SourceFile, canonical, parse, to_json};
 use treekeeper_testkit::wire as client;
+
+pub use replies::replies;
 
 /// The code of an expression that exceeds a limit.
 const LIMIT: &str = "TK0213";

@@ -266,6 +266,7 @@ codes! {
     NOT_PROPERTIES = "TK1137";
     /// No tree file can hold a part of what was to be exported.
     EXPORT_INCOMPLETE = "TK1138";
+    SERVER_SETUP = "TK1139";
     /// A URL, name or directory that must not be passed to git.
     GIT_ARGUMENT = "TK1201";
     /// The git command could not be run.

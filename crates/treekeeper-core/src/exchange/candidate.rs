@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{Ask, Created, Delivery, Exchange, Fault, Found, Heard, NewNode, Prepare, Read, Stat, Step};
 use crate::model::lock_queue::{Contender, Queue};
 use crate::model::secret::{MASK, without_secrets};
-use crate::model::{SharedBytes, ZnodePath, printable};
+use crate::model::{DataVersion, SharedBytes, ZnodePath, printable};
 use crate::operation::OpFault;
 
 /// Tries to create one candidate while the connection keeps breaking.
@@ -33,6 +33,20 @@ pub fn contender(queue: Queue, path: String, data: &SharedBytes, stat: &Stat) ->
         created_ms: stat.ctime_ms,
         czxid: stat.czxid,
         data_version: stat.version,
+        is_hidden: false,
+    }
+}
+
+/// Returns a candidate whose data may not be read; newer servers hide its stat too.
+pub fn unread_contender(queue: Queue, path: String, stat: Option<Stat>) -> Contender {
+    let data = SharedBytes::from("(its data may not be read)".as_bytes());
+    let any_version = Stat {
+        version: DataVersion::ANY.0,
+        ..Stat::default()
+    };
+    Contender {
+        is_hidden: stat.is_none(),
+        ..contender(queue, path, &data, &stat.unwrap_or(any_version))
     }
 }
 

@@ -29,7 +29,7 @@ use std::time::Duration;
 
 pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
-pub use candidate::{NewCandidate, contender};
+pub use candidate::{NewCandidate, contender, unread_contender};
 pub use cluster::ReadCluster;
 pub use departure::Departure;
 pub use fault::Fault;

@@ -129,7 +129,8 @@ impl Exchange for Prepare {
         match (&self.stage, heard) {
             (Stage::Idle, _) => self.look(),
             (Stage::Looking, Heard::Stat(None, _)) => self.absent(),
-            (Stage::Looking, Heard::Stat(Some(_), _)) => self.there(),
+            // Only a znode that exists has an ACL that can deny the look.
+            (Stage::Looking, Heard::Stat(Some(_), _) | Heard::Refused(_, OpFault::NoAuth)) => self.there(),
             // Created by another client meanwhile, or by our own request whose reply was lost.
             (Stage::Creating, Heard::Created(_) | Heard::Refused(_, OpFault::NodeExists)) => self.there(),
             // All parents were created before: only the chroot's can be missing.

@@ -155,6 +155,11 @@ impl Exchange for ServerCheck {
                 self.look(now)
             }
             Heard::Applied(_) => Step::End(Err(Fault::ServerUntrustworthy)),
+            // Only a znode that exists has an ACL that can deny the look.
+            Heard::Refused(_, OpFault::NoAuth) if !self.unlooked.is_empty() => {
+                self.unlooked.pop();
+                self.look(now)
+            }
             Heard::Refused(_, cause) if !self.unlooked.is_empty() => {
                 let path = self.unlooked.last().map_or("/", |node| node.path().as_str());
                 Step::End(Err(Fault::refused("reading", path, cause)))

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::{Ask, Exchange, Fault, Found, Heard, Read, Step, contender};
+use super::{Ask, Exchange, Fault, Found, Heard, Read, Step, contender, unread_contender};
 use crate::model::ZnodePath;
 use crate::model::lock_queue::Queue;
-use crate::operation::LockHeld;
+use crate::operation::{LockHeld, OpFault};
 
 /// While waiting, the queue is read this often even if no watch fires (a watch is a hint).
 const LOOK_PAUSE: Duration = Duration::from_secs(2);
@@ -92,12 +92,14 @@ impl Turn {
         let holder = match found {
             Some(Found::Data(data, stat)) => Some(contender(self.queue, path, &data, &stat)),
             Some(Found::Absent) => None,
+            Some(Found::Refused(OpFault::NoAuth)) => Some(unread_contender(self.queue, path, None)),
             Some(Found::Refused(cause)) => return Step::End(Err(Fault::refused("reading", path, cause))),
             other => return Step::End(Err(Fault::unexpected("reading", path, &other))),
         };
         Step::End(Ok(Some(LockHeld {
             held_for: holder
                 .as_ref()
+                .filter(|holder| !holder.is_hidden)
                 .map_or(Duration::ZERO, |holder| self.age(holder.created_ms, now)),
             holder,
             waited: self.wait,
@@ -118,6 +120,7 @@ impl Exchange for Turn {
                 other => Step::End(Err(Fault::unexpected("listing", directory, &other))),
             },
             Heard::Found(found) => self.held(found.into_iter().next(), now),
+            Heard::Refused(_, cause) if !self.is_listing => self.held(Some(Found::Refused(cause)), now),
             heard => Step::End(Err(Fault::unexpected("waiting in", directory, &heard))),
         }
     }

@@ -96,6 +96,8 @@ pub struct Contender {
     /// The transaction that created it: another one at the same path has another.
     pub czxid: i64,
     pub data_version: i32,
+    /// Whether its ACL hides its stat too, so that its session and its age are unknown.
+    pub is_hidden: bool,
 }
 
 /// The treekeeper that made a candidate, as it says itself.

@@ -35,7 +35,9 @@ impl LockHeld {
     pub fn remedy(&self) -> Remedy {
         match &self.holder {
             None => Again::AtOnce.into(),
-            Some(holder) if holder.session.is_none() => Candidate::Break(holder.path.clone()).into(),
+            Some(holder) if holder.session.is_none() && !holder.is_hidden => {
+                Candidate::Break(holder.path.clone()).into()
+            }
             Some(holder) if holder.syncer().is_some() && self.held_for < OLD => Candidate::Await.into(),
             Some(holder) => Candidate::AwaitOrBreak(holder.path.clone()).into(),
         }
@@ -70,6 +72,7 @@ fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for
             "{path} (session 0x{session:x}, data {data}) for {}",
             Span(held_for)
         ),
+        None if holder.is_hidden => write!(formatter, "{path}, which may not be read"),
         None => write!(
             formatter,
             "{path}, left by hand (not ephemeral: it will never expire; data {data})"
@@ -99,6 +102,7 @@ mod tests {
     fn said(data: &str, session: Option<i64>, seconds: u64) -> String {
         let held = LockHeld {
             holder: Some(Contender {
+                is_hidden: false,
                 queue: Queue::Kazoo,
                 path: "/hosts-lock/a__lock__0000000001".to_owned(),
                 data: data.to_owned(),

@@ -32,6 +32,8 @@ pub enum Condition {
     Pending,
     /// Others have changed the tree since the commit was deployed.
     Drifted,
+    /// The tree could not be compared with the deployed commit.
+    Unknown,
     /// Hosts are on their way to the deployed commit.
     Converging,
     /// All is as it should be, and another replica leads.
@@ -43,7 +45,7 @@ pub enum Condition {
 
 impl Condition {
     /// Every condition, in the order in which they are asked.
-    pub const ALL: [Condition; 11] = [
+    pub const ALL: [Condition; 12] = [
         Condition::Stopped,
         Condition::Paused,
         Condition::Applying,
@@ -51,6 +53,7 @@ impl Condition {
         Condition::Stalled,
         Condition::Pending,
         Condition::Drifted,
+        Condition::Unknown,
         Condition::Converging,
         Condition::Standby,
         Condition::Observing,
@@ -67,6 +70,7 @@ impl Condition {
             Condition::Stalled => "stalled",
             Condition::Pending => "pending",
             Condition::Drifted => "drifted",
+            Condition::Unknown => "unknown",
             Condition::Converging => "converging",
             Condition::Standby => "standby",
             Condition::Observing => "observing",
@@ -212,6 +216,9 @@ fn condition(known: &Known) -> Condition {
         Condition::Stalled => known.is_stalled,
         Condition::Pending => cluster.is_some_and(|cluster| target.is_some() && target != cluster.commit),
         Condition::Drifted => cluster.is_some_and(|cluster| cluster.drift.is_found()),
+        Condition::Unknown => {
+            cluster.is_some_and(|cluster| matches!(cluster.drift, Drift::Unknown(NoDrift::Failed(_))))
+        }
         Condition::Converging => cluster.is_some_and(|cluster| cluster.hosts.iter().any(|host| host.behind)),
         Condition::Standby => known.is_standby && cluster.is_some() && outcome.is_some(),
         // Git may have been away since the start: then nobody knows what should be there.
@@ -256,6 +263,7 @@ fn sentence(known: &Known, state: Condition) -> String {
             };
             format!("The tree has drifted: {}{contested}.", cluster.drift.counted())
         }
+        (Condition::Unknown, Some(cluster), _) => format!("Drift is {}.", cluster.drift.counted()),
         (Condition::Paused, Some(cluster), _) => match held(known).filter(|_| !cluster.paused) {
             Some(pause) => pause.reported(),
             None => cluster.status.clone(),

@@ -27,6 +27,9 @@ pub struct CandidateReport {
     pub ephemeral: bool,
     /// In milliseconds since 1970 by the server's clock.
     pub created_ms: i64,
+    /// Whether its ACL hides it, so that the three fields before this one are unknown.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unread: bool,
 }
 
 /// Whether a candidate has the lock.
@@ -89,12 +92,16 @@ impl CandidateReport {
             session: contender.session.map(|session| format!("0x{session:x}")),
             ephemeral: contender.session.is_some(),
             created_ms: contender.created_ms,
+            unread: contender.is_hidden,
         }
     }
 
     /// Returns one line about it.
     pub fn line(&self) -> String {
         let path = printable(&self.node);
+        if self.unread {
+            return format!("{path}  (may not be read)");
+        }
         format!(
             "{path}  since {}  {}  {}",
             self.created(),
@@ -196,6 +203,9 @@ fn sentence(queue: Queue, contenders: usize) -> String {
 impl QueuedCandidate {
     fn paragraph(&self, now: Timestamp) -> String {
         let path = printable(&self.candidate.node);
+        if self.candidate.unread {
+            return format!("{}  {}\n", self.role.word(), self.candidate.line());
+        }
         let address = self
             .address
             .as_ref()
@@ -255,7 +265,7 @@ impl BreakReport {
                 "a treekeeper of {} (process {pid}) waited with it, and gives up now",
                 printable(&by)
             ),
-            (None, Role::Holds) if !self.removed.ephemeral => {
+            (None, Role::Holds) if !self.removed.ephemeral && !self.removed.unread => {
                 "it was left by hand; a syncer that is not treekeeper and counts on it does not look again: \
                  make sure that \
                  none is at work"

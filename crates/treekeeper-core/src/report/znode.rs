@@ -52,6 +52,9 @@ pub struct ChildReport {
     pub managed: bool,
     /// Whether it is never deleted.
     pub protected: bool,
+    /// Whether its ACL hides it, so that `children` and `ephemeral` are unknown.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unread: bool,
 }
 
 /// The managed znodes whose path or properties have a text in them.

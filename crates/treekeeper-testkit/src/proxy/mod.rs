@@ -204,6 +204,11 @@ impl Proxy {
         self.shared.lock().frames.get(&opcode).copied().unwrap_or(0)
     }
 
+    /// Returns how many connections were accepted.
+    pub fn connections(&self) -> usize {
+        self.shared.lock().connections
+    }
+
     /// Returns how many faults were met.
     pub fn faults(&self) -> usize {
         self.shared.lock().faults

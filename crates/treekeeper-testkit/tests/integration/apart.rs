@@ -7,7 +7,7 @@ use std::path::Path;
 
 const FOR_TESTS: &[&str] = &["treekeeper-testkit", "treekeeper-torture", "treekeeper-sim"];
 /// treekeeper's code, and its client of ZooKeeper.
-const OF_TREEKEEPER: &[&str] = &["treekeeper", "treekeeper-core", "zookeeper-client"];
+const OF_TREEKEEPER: &[&str] = &["treekeeper", "treekeeper-core", "treekeeper-zookeeper"];
 
 const APART: &[(&str, &[&str])] = &[
     ("memkeeper", FOR_TESTS),

@@ -1,8 +1,8 @@
 //! The live tree, step by step: a znode, or a page of its children.
 
-use treekeeper_core::model::cluster::ClusterState;
+use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{LiveNode, ZnodePath, decode, printable};
+use treekeeper_core::model::{LiveNode, Tree, ZnodePath, decode, printable};
 use treekeeper_core::operation::{Depth, Scope};
 use treekeeper_core::plan::display::property_text;
 use treekeeper_core::plan::json::write_data;
@@ -10,7 +10,7 @@ use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
 
 use super::problem::Problem;
-use crate::zk::{self, ReadMethod, Session};
+use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
 
 /// The longest JSON of a znode's properties that is shown in full.
 const PROPERTIES_BYTES_MAX: usize = 64 * 1024;
@@ -43,7 +43,7 @@ pub async fn znode(
     secret_names: &[String],
 ) -> Result<SeenZnode, Problem> {
     let found = zk::look_at(session, path).await?;
-    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let mut properties = String::new();
     // Writing to a String cannot fail.
@@ -87,7 +87,7 @@ pub async fn znode(
 /// No such znode, NoAuth, a lost session.
 pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<LevelReport, Problem> {
     let found = zk::children_after(session, path, after, CHILDREN_MAX).await?;
-    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let last = found.shown.last().map(|(name, _)| name.clone());
     Ok(LevelReport {
@@ -101,11 +101,23 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
                 managed: state.is_some_and(|state| is_managed(state, &path.join(&name))),
                 protected: state.is_some_and(|state| is_protected(state, &path.join(&name))),
                 name,
-                children: stat.children,
-                ephemeral: stat.ephemeral_owner != 0,
+                children: stat.map_or(0, |stat| stat.children),
+                ephemeral: stat.is_some_and(|stat| stat.ephemeral_owner != 0),
+                unread: stat.is_none(),
             })
             .collect(),
     })
+}
+
+/// Reads the cluster's own znodes, leaving out those that may not be read: the tree is shown without them.
+async fn readable_cluster(session: &Session) -> Result<ClusterReading, ZkError> {
+    match zk::read_cluster(session, Depth::Versions).await {
+        Err(ZkError::Denied { .. }) => match zk::read_cluster(session, Depth::Permitted).await {
+            Err(ZkError::Denied { .. }) => Ok(ClusterReading::default()),
+            read => read,
+        },
+        read => read,
+    }
 }
 
 fn is_managed(state: &ClusterState, path: &ZnodePath) -> bool {
@@ -124,10 +136,11 @@ fn is_protected(state: &ClusterState, path: &ZnodePath) -> bool {
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn search(session: &Session, text: &str, secret_names: &[String]) -> Result<SearchReport, Problem> {
-    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let cluster = readable_cluster(session).await?;
     let roots = cluster.state.state().map(|state| &*state.roots);
     let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
-    let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
+    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
     let wanted = text.to_lowercase();
     let has_it = |text: &str| text.to_lowercase().contains(&wanted);
     let found = |node: &LiveNode, path: ZnodePath| {

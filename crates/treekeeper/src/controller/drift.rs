@@ -14,6 +14,7 @@ use super::work::ended;
 use super::{Daemon, Notice};
 use crate::app::{Problem, status, sync};
 use crate::engine::Link;
+use crate::progress::NOTE;
 use crate::zk::{self, Session, WatchedChanges, Watching, ZkError};
 
 /// Znodes of a drift that are published by name.
@@ -222,6 +223,11 @@ impl Daemon {
         let is_other_session = self.watching.take().is_some_and(|old| !old.is_on(session));
         match Watching::begin(session, cluster.hosts_path.path(), roots, &self.aborts).await {
             Ok(watching) => self.watching = Some(watching),
+            Err(lack @ (ZkError::NoPersistentWatches | ZkError::WatchManager)) => {
+                if self.unwatched_session.replace(session.id()) != Some(session.id()) {
+                    tracing::warn!(target: NOTE, "{lack}, so drift is found only at each rescan");
+                }
+            }
             Err(problem) => {
                 tracing::debug!("watches nothing, and compares the tree at every rescan: {problem}")
             }

@@ -88,6 +88,8 @@ pub struct Daemon {
     was_aborted: bool,
     /// What reports changes of others, where the servers can.
     watching: Option<Watching>,
+    /// The last session whose servers refused persistent watches: the warning is given once for each.
+    unwatched_session: Option<i64>,
     /// Takes orders beside the work.
     desk: Option<Desk>,
 }
@@ -150,6 +152,7 @@ impl Daemon {
             aborts,
             was_aborted: false,
             watching: None,
+            unwatched_session: None,
             desk: Some(desk),
         };
         (daemon, handle, noticed)

@@ -318,6 +318,7 @@ mod tests {
         treekeeper_state{treekeeper_state="stalled"} 0
         treekeeper_state{treekeeper_state="standby"} 0
         treekeeper_state{treekeeper_state="stopped"} 0
+        treekeeper_state{treekeeper_state="unknown"} 0
         treekeeper_stopped 0
         treekeeper_sync_duration_seconds_count 2
         treekeeper_sync_total{kind="deploy",outcome="applied"} 1

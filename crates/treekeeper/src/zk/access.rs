@@ -12,7 +12,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Denial, Right};
 use treekeeper_core::plan::{self, BatchLimits, Change, Plan};
-use zookeeper_client::{Acl, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::commit::accepts;
 use super::{Session, ZkError};
@@ -66,12 +66,12 @@ pub async fn denied(session: &Session, plan: &Plan) -> Result<Vec<Denial>, ZkErr
         let Some(identities) = &identities else { continue };
         let allowed = |permission| {
             acls.iter()
-                .any(|acl| acl.permission().has(permission) && may_be_us(acl, identities))
+                .any(|acl| acl.permissions.has(permission) && may_be_us(acl, identities))
         };
         let wanted = [
-            (needs.write, Permission::WRITE, Right::Set),
-            (needs.create, Permission::CREATE, Right::CreateIn),
-            (needs.delete, Permission::DELETE, Right::DeleteIn),
+            (needs.write, Permissions::WRITE, Right::Set),
+            (needs.create, Permissions::CREATE, Right::CreateIn),
+            (needs.delete, Permissions::DELETE, Right::DeleteIn),
         ];
         for (_, _, right) in wanted
             .iter()
@@ -162,21 +162,21 @@ pub async fn reach(session: &Session, nodes: &[ZnodePath]) -> Result<Reach, ZkEr
             }
             Found::Acls(acls) => acls,
         };
-        let changes = [Permission::WRITE, Permission::CREATE, Permission::DELETE];
+        let changes = [Permissions::WRITE, Permissions::CREATE, Permissions::DELETE];
         let is_open =
-            |acl: &Acl| acl.scheme() == "world" && changes.iter().any(|one| acl.permission().has(*one));
+            |acl: &Acl| acl.identity.scheme == "world" && changes.iter().any(|one| acl.permissions.has(*one));
         if acls.iter().any(is_open) {
             reach.open.push(path.clone());
         }
         let Some(identities) = &identities else { continue };
         let wanted = [
-            (Permission::READ, Right::Read),
-            (Permission::WRITE, Right::Set),
-            (Permission::CREATE, Right::CreateIn),
-            (Permission::DELETE, Right::DeleteIn),
+            (Permissions::READ, Right::Read),
+            (Permissions::WRITE, Right::Set),
+            (Permissions::CREATE, Right::CreateIn),
+            (Permissions::DELETE, Right::DeleteIn),
         ];
         for (permission, right) in wanted {
-            let allows = |acl: &Acl| acl.permission().has(permission) && may_be_us(acl, identities);
+            let allows = |acl: &Acl| acl.permissions.has(permission) && may_be_us(acl, identities);
             if !acls.iter().any(allows) {
                 reach.denied.push(Denial::of(right, path));
             }
@@ -204,17 +204,16 @@ async fn acl_of<'a>(session: &Session, path: &'a ZnodePath) -> Result<(&'a Znode
 
 /// Returns the identities of this session, `None` if the server cannot report them (before 3.7).
 async fn identities(session: &Session) -> Option<Vec<(String, String)>> {
-    let users = session.client.list_auth_users().await.ok()?;
+    let identities = session.client.who_am_i().await.ok()?.into_iter();
     Some(
-        users
-            .iter()
-            .map(|user| (user.scheme().to_owned(), user.user().to_owned()))
+        identities
+            .map(|identity| (identity.scheme, identity.id))
             .collect(),
     )
 }
 
 fn may_be_us(acl: &Acl, identities: &[(String, String)]) -> bool {
-    let (scheme, id) = (acl.scheme(), acl.id());
+    let (scheme, id) = (acl.identity.scheme.as_str(), acl.identity.id.as_str());
     let has = |wanted: &str, fits: &dyn Fn(&str) -> bool| {
         identities
             .iter()

@@ -8,15 +8,15 @@ use std::collections::HashMap;
 use treekeeper_core::model::cluster::HostsPath;
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::Restricted;
-use zookeeper_client::{Acl, Acls, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 /// The permissions, as `zkCli.sh` writes them.
-const LETTERS: [(char, Permission); 5] = [
-    ('c', Permission::CREATE),
-    ('d', Permission::DELETE),
-    ('r', Permission::READ),
-    ('w', Permission::WRITE),
-    ('a', Permission::ADMIN),
+const LETTERS: [(char, Permissions); 5] = [
+    ('c', Permissions::CREATE),
+    ('d', Permissions::DELETE),
+    ('r', Permissions::READ),
+    ('w', Permissions::WRITE),
+    ('a', Permissions::ADMIN),
 ];
 
 /// What new znodes get.
@@ -33,7 +33,7 @@ pub enum NewAcl {
 impl NewAcl {
     /// Returns the ACL that gives everything to whoever creates the znode, and nothing to others.
     pub fn creator() -> NewAcl {
-        NewAcl::Given(Acls::creator_all().to_vec())
+        NewAcl::Given(Acl::creator())
     }
 
     /// Parses entries such as `world:anyone:r` and `auth::cdrwa`.
@@ -54,16 +54,16 @@ impl NewAcl {
         let NewAcl::Given(acls) = self else {
             return true;
         };
-        let needed = Permission::CREATE | Permission::DELETE | Permission::READ | Permission::WRITE;
+        let needed = Permissions::CREATE | Permissions::DELETE | Permissions::READ | Permissions::WRITE;
         acls.iter().any(|acl| {
-            let is_ours = match acl.scheme() {
+            let is_ours = match acl.identity.scheme.as_str() {
                 "world" => true,
                 "auth" => is_authenticated,
-                "digest" | "sasl" => acl.id().split(':').next() == user,
+                "digest" | "sasl" => acl.identity.id.split(':').next() == user,
                 // Who knows which address the servers see.
                 _ => false,
             };
-            is_ours && acl.permission().has(needed)
+            is_ours && acl.permissions.has(needed)
         })
     }
 
@@ -71,11 +71,11 @@ impl NewAcl {
     pub fn identities(&self) -> Vec<(String, String)> {
         let acls = match self {
             NewAcl::Given(acls) => acls.as_slice(),
-            NewAcl::Inherit | NewAcl::Open => &Acls::anyone_all(),
+            NewAcl::Inherit | NewAcl::Open => &Acl::open(),
         };
         let entries = acls.iter();
         entries
-            .map(|acl| (acl.scheme().to_owned(), acl.id().to_owned()))
+            .map(|acl| (acl.identity.scheme.clone(), acl.identity.id.clone()))
             .collect()
     }
 }
@@ -90,7 +90,7 @@ fn parse(entry: &str) -> Result<Acl, String> {
     else {
         return Err(format!("{entry:?}, which is not SCHEME:ID:PERMISSIONS"));
     };
-    let permission = letters.chars().try_fold(Permission::NONE, |sum, letter| {
+    let permission = letters.chars().try_fold(Permissions(0), |sum, letter| {
         let one = LETTERS.iter().find(|(known, _)| *known == letter);
         let one = one.map(|(_, one)| sum | *one);
         one.ok_or_else(|| format!("{entry:?}: permissions are letters of cdrwa"))
@@ -100,7 +100,7 @@ fn parse(entry: &str) -> Result<Acl, String> {
         ("digest", id) if !id.contains(':') => Err(format!(
             "{entry:?}: the id of digest is USER:HASH, as `getAcl` shows it"
         )),
-        _ => Ok(Acl::new(permission, AuthId::new(scheme, id))),
+        _ => Ok(Acl::new(permission, scheme, id)),
     }
 }
 
@@ -165,13 +165,13 @@ impl NewAcls {
 
 /// Returns whether everybody may do everything.
 pub(super) fn is_open(acls: &[Acl]) -> bool {
-    let is_open = |acl: &Acl| acl.scheme() == "world" && acl.permission().has(Permission::ALL);
+    let is_open = |acl: &Acl| acl.identity.scheme == "world" && acl.permissions.has(Permissions::ALL);
     acls.iter().any(is_open)
 }
 
 fn restricted(acls: &[Acl], first: &ZnodePath) -> Restricted {
-    let readers = acls.iter().filter(|acl| acl.permission().has(Permission::READ));
-    let is_public = readers.clone().any(|acl| acl.scheme() == "world");
+    let readers = acls.iter().filter(|acl| acl.permissions.has(Permissions::READ));
+    let is_public = readers.clone().any(|acl| acl.identity.scheme == "world");
     Restricted {
         acl: entries(acls),
         readers: (!is_public).then(|| readers.map(reader).collect()),
@@ -182,27 +182,27 @@ fn restricted(acls: &[Acl], first: &ZnodePath) -> Restricted {
 
 /// Returns the entries of an ACL, without hashes of passwords.
 pub(super) fn entries(acls: &[Acl]) -> Vec<String> {
-    let entry = |acl: &Acl| format!("{}:{}", who(acl), letters(acl.permission()));
+    let entry = |acl: &Acl| format!("{}:{}", who(acl), letters(acl.permissions));
     acls.iter().map(entry).collect()
 }
 
 /// Returns an entry's scheme and id, without the hash of a password.
 fn who(acl: &Acl) -> String {
-    let id = match acl.scheme() {
-        "digest" => acl.id().split(':').next().unwrap_or_default(),
-        _ => acl.id(),
+    let id = match acl.identity.scheme.as_str() {
+        "digest" => acl.identity.id.split(':').next().unwrap_or_default(),
+        _ => acl.identity.id.as_str(),
     };
-    printable(&format!("{}:{id}", acl.scheme())).into_owned()
+    printable(&format!("{}:{id}", acl.identity.scheme.as_str())).into_owned()
 }
 
 fn reader(acl: &Acl) -> String {
-    match acl.scheme() {
+    match acl.identity.scheme.as_str() {
         "auth" => "treekeeper".to_owned(),
         _ => who(acl),
     }
 }
 
-fn letters(permission: Permission) -> String {
+fn letters(permission: Permissions) -> String {
     let all = LETTERS.iter().filter(|(_, one)| permission.has(*one));
     all.map(|(letter, _)| *letter).collect()
 }
@@ -210,12 +210,15 @@ fn letters(permission: Permission) -> String {
 /// Returns `given` with the right to read for all who have it in `root`.
 pub(super) fn readable(given: &[Acl], root: &[Acl]) -> Vec<Acl> {
     let mut acls = given.to_vec();
-    let readers = root.iter().filter(|acl| acl.permission().has(Permission::READ));
+    let readers = root.iter().filter(|acl| acl.permissions.has(Permissions::READ));
     for reader in readers {
-        let is_there =
-            |acl: &Acl| acl.auth_id() == reader.auth_id() && acl.permission().has(Permission::READ);
+        let is_there = |acl: &Acl| acl.identity == reader.identity && acl.permissions.has(Permissions::READ);
         if !acls.iter().any(is_there) {
-            acls.push(Acl::new(Permission::READ, reader.auth_id().clone()));
+            acls.push(Acl::new(
+                Permissions::READ,
+                &reader.identity.scheme,
+                &reader.identity.id,
+            ));
         }
     }
     acls
@@ -241,7 +244,10 @@ mod tests {
             "digest:app:aGFzaA==:rw",
             "ip:::1:r",
         ]);
-        let ids: Vec<_> = parsed.iter().map(|acl| (acl.scheme(), acl.id())).collect();
+        let ids: Vec<_> = parsed
+            .iter()
+            .map(|acl| (acl.identity.scheme.as_str(), acl.identity.id.as_str()))
+            .collect();
         let expected = [
             ("world", "anyone"),
             ("auth", ""),
@@ -249,7 +255,7 @@ mod tests {
             ("ip", "::1"),
         ];
         assert_eq!(ids, expected);
-        assert_eq!(parsed[1].permission(), Permission::ALL);
+        assert_eq!(parsed[1].permissions, Permissions::ALL);
         for wrong in [
             "",
             "world",

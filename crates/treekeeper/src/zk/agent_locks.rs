@@ -4,9 +4,10 @@
 use serde::{Deserialize, Serialize};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::lock_queue::Queue;
-use zookeeper_client::{Acls, CreateMode, CreateOptions, Error};
+use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode};
 
-use super::slots::{NodeWatch, watch_node};
+use super::node_watch::{NodeWatch, watch_node};
+use super::session::Presence;
 use super::{Session, ZkError};
 
 const LOCKS: &str = "/agent-locks";
@@ -52,21 +53,19 @@ impl AgentLock {
         machine: &str,
     ) -> Result<AgentLock, ZkError> {
         let directory = format!("{LOCKS}/{}", of.as_str().replace('/', ","));
-        let open = CreateMode::Persistent.with_acls(Acls::anyone_all());
         for path in [LOCKS, &directory] {
-            create(session, path, b"", &open).await?;
+            create(session, path, b"", CreateMode::Persistent).await?;
         }
         let id = uuid::Uuid::new_v4().simple().to_string();
         let prefix = format!("{directory}/{}", Queue::Kazoo.prefix(&id));
         let data = format!("{machine} ({host})");
-        let options = CreateMode::EphemeralSequential.with_acls(Acls::anyone_all());
         let name = loop {
             // A reply may be lost, and the candidate be there.
             let names = children(session, &directory).await?;
             if let Some(name) = names.into_iter().find(|name| name.starts_with(&id)) {
                 break name;
             }
-            create(session, &prefix, data.as_bytes(), &options).await?;
+            create(session, &prefix, data.as_bytes(), CreateMode::EphemeralSequential).await?;
         };
         Ok(AgentLock {
             directory,
@@ -89,7 +88,7 @@ impl AgentLock {
         machine: &str,
     ) -> Result<Option<AgentLock>, ZkError> {
         let directory = format!("{ROLES}/{role}");
-        if !is_there(session, &directory).await? {
+        if session.presence(&directory).await? == Presence::Absent {
             return Ok(None);
         }
         let left = AgentLock::of_role(session, role, host).await?;
@@ -101,9 +100,14 @@ impl AgentLock {
             hostname: machine.to_owned(),
         };
         let data = serde_json::to_vec(&us).unwrap_or_default();
-        let options = CreateMode::PersistentSequential.with_acls(Acls::anyone_all());
         loop {
-            create(session, &format!("{directory}/{ROLE_PREFIX}"), &data, &options).await?;
+            create(
+                session,
+                &format!("{directory}/{ROLE_PREFIX}"),
+                &data,
+                CreateMode::PersistentSequential,
+            )
+            .await?;
             if let Some(lock) = AgentLock::of_role(session, role, host).await? {
                 return Ok(Some(AgentLock {
                     is_left: false,
@@ -156,7 +160,7 @@ impl AgentLock {
     /// A lost session, which ends all but the lock of a role.
     pub async fn release(self, session: &Session) -> Result<(), ZkError> {
         let path = self.path();
-        let delete = || session.client.delete(&path, None);
+        let delete = || session.client.delete(&path, -1);
         match session.repeat("deleting", &path, delete).await {
             Err(ZkError::NoNode(_)) => Ok(()),
             deleted => deleted,
@@ -183,7 +187,8 @@ async fn candidate_of(session: &Session, directory: &str, host: &str) -> Result<
             .repeat("reading", &path, || session.client.get_data(&path))
             .await;
         let data = match read {
-            Err(ZkError::NoNode(_)) => continue,
+            // Our own candidates are open.
+            Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => continue,
             read => read?.0,
         };
         if serde_json::from_slice::<Requestor>(&data).is_ok_and(|found| found.requestor == host) {
@@ -193,14 +198,9 @@ async fn candidate_of(session: &Session, directory: &str, host: &str) -> Result<
     Ok(None)
 }
 
-async fn is_there(session: &Session, path: &str) -> Result<bool, ZkError> {
-    let read = || session.client.check_stat(path);
-    Ok(session.repeat("reading", path, read).await?.is_some())
-}
-
 /// Returns the names below a znode; none if it isn't there.
 async fn children(session: &Session, directory: &str) -> Result<Vec<String>, ZkError> {
-    let list = || session.client.list_children(directory);
+    let list = || session.client.get_children(directory);
     match session.repeat("listing", directory, list).await {
         Err(ZkError::NoNode(_)) => Ok(Vec::new()),
         names => names,
@@ -208,14 +208,9 @@ async fn children(session: &Session, directory: &str) -> Result<Vec<String>, ZkE
 }
 
 /// Creates a node, or finds it there.
-async fn create(
-    session: &Session,
-    path: &str,
-    data: &[u8],
-    options: &CreateOptions<'_>,
-) -> Result<(), ZkError> {
-    let create = async || match session.client.create(path, data, options).await {
-        Err(Error::NodeExists) => Ok(()),
+async fn create(session: &Session, path: &str, data: &[u8], mode: CreateMode) -> Result<(), ZkError> {
+    let create = async || match session.client.create(path, data, &Acl::open(), mode).await {
+        Err(Error::Server(ErrorCode::NodeExists)) => Ok(()),
         created => created.map(drop),
     };
     session.repeat("creating", path, create).await

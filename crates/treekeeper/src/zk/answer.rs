@@ -3,33 +3,25 @@
 use treekeeper_core::exchange::{Fault, Found, Stat};
 use treekeeper_core::model::SharedBytes;
 use treekeeper_core::operation::OpFault;
-use zookeeper_client::{Error, MultiReadReply, MultiReadResult};
+use treekeeper_zookeeper::{Error, ErrorCode, ReadResult, Reads};
 
 use super::error::{about, op_fault};
 use super::{Session, ZkError};
 
 /// Returns the results of a multi-read; their data share one buffer.
-pub(super) fn found(reply: MultiReadReply) -> Vec<Found> {
-    let all = SharedBytes::from(reply.data);
-    reply
-        .results
-        .into_iter()
-        .map(|result| one_found(result, &all))
-        .collect()
-}
-
-fn one_found(result: MultiReadResult, all: &SharedBytes) -> Found {
-    match result {
-        MultiReadResult::Data { data, stat } => Found::Data(all.part(data.start, data.end), stat_of(&stat)),
-        MultiReadResult::Children { children } => Found::Children(children),
-        MultiReadResult::Error { err: Error::NoNode } => Found::Absent,
-        MultiReadResult::Error { err } => Found::Refused(op_fault(&err)),
-        other => Found::Refused(OpFault::Other(format!("an answer of another kind: {other:?}"))),
-    }
+pub(super) fn found(reads: Reads) -> Vec<Found> {
+    let all = SharedBytes::from(reads.data);
+    let found = |result| match result {
+        ReadResult::Data(range, stat) => Found::Data(all.part(range.start, range.end), stat_of(&stat)),
+        ReadResult::Children(names) => Found::Children(names),
+        ReadResult::Failed(Error::Server(ErrorCode::NoNode)) => Found::Absent,
+        ReadResult::Failed(error) => Found::Refused(op_fault(&error)),
+    };
+    reads.results.into_iter().map(found).collect()
 }
 
 /// Returns a stat as an exchange's stat.
-pub(super) fn stat_of(stat: &zookeeper_client::Stat) -> Stat {
+pub(super) fn stat_of(stat: &treekeeper_zookeeper::Stat) -> Stat {
     Stat {
         version: stat.version,
         czxid: stat.czxid,

@@ -40,7 +40,7 @@ pub async fn is_as_deployed(session: &Session, receipt: &Receipt) -> Result<bool
 
 /// Returns the commit of the last deployment, and the transaction that completed it.
 async fn last_deployment(session: &Session) -> Result<Option<(String, Zxid)>, ZkError> {
-    let list = || session.client.list_children(HISTORY_PATH);
+    let list = || session.client.get_children(HISTORY_PATH);
     let names = session.repeat("listing", HISTORY_PATH, list).await?;
     let Some(last) = names.iter().filter_map(|name| history::number(name)).max() else {
         return Ok(None);
@@ -63,17 +63,14 @@ async fn have_same_children(session: &Session, plan: &Plan, since: Zxid) -> Resu
     }
     let read = |path: &ZnodePath| {
         let path = path.clone();
-        async move {
-            let stat = || session.client.check_stat(path.as_str());
-            session.repeat("reading", path.as_str(), stat).await
-        }
+        async move { session.presence(path.as_str()).await }
     };
     let stats: Vec<_> = stream::iter(parents.into_iter().map(read))
         .buffered(IN_FLIGHT_MAX)
         .collect()
         .await;
     for stat in stats {
-        if stat?.is_none_or(|stat| stat.pzxid > since.0) {
+        if stat?.stat().is_none_or(|stat| stat.pzxid > since.0) {
             return Ok(false);
         }
     }

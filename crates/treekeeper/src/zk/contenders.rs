@@ -8,11 +8,11 @@ use std::time::Instant;
 use treekeeper_core::exchange;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{SharedBytes, printable};
-use zookeeper_client::Error;
+use treekeeper_core::model::printable;
+use treekeeper_zookeeper::{Error, ErrorCode};
 
 use super::answer::stat_of;
-use super::error::{is_definite, is_interrupted};
+use super::session::Presence;
 use super::{Session, ZkError};
 
 /// Attempts to delete one candidate while connections break.
@@ -39,7 +39,7 @@ pub async fn contenders(session: &Session, style: LockStyle) -> Result<Vec<Conte
     for queue in Queue::of(style) {
         let directory = queue.directory();
         let names = match session
-            .repeat("listing", directory, || session.client.list_children(directory))
+            .repeat("listing", directory, || session.client.get_children(directory))
             .await
         {
             Ok(names) => names,
@@ -80,23 +80,21 @@ async fn contender(session: &Session, queue: Queue, name: &str) -> Result<Option
             &stat_of(&stat),
         ))),
         Err(ZkError::NoNode(_)) => Ok(None),
-        // Everybody may see that it is there, and whose it is.
-        Err(ZkError::Denied { .. }) => {
-            let stat = || session.client.check_stat(&path);
-            let stat = session.repeat("reading", &path, stat).await?;
-            let unread = SharedBytes::from("(its data may not be read)".as_bytes().to_vec());
-            Ok(stat.map(|stat| exchange::contender(queue, path.clone(), &unread, &stat_of(&stat))))
-        }
+        Err(ZkError::Denied { .. }) => Ok(match session.presence(&path).await? {
+            Presence::Absent => None,
+            hidden => Some(exchange::unread_contender(
+                queue,
+                path.clone(),
+                hidden.stat().map(|stat| stat_of(&stat)),
+            )),
+        }),
         Err(error) => Err(error),
     }
 }
 
 /// Returns whether the node exists.
 async fn exists(session: &Session, path: &str) -> Result<bool, ZkError> {
-    let stat = session
-        .repeat("reading", path, || session.client.check_stat(path))
-        .await?;
-    Ok(stat.is_some())
+    Ok(session.presence(path).await? != Presence::Absent)
 }
 
 /// Removes one candidate, if it is still the one that was read.
@@ -119,13 +117,15 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
             }
             Some(_) => {}
         }
-        let request = session.client.delete(path, Some(candidate.data_version));
+        let request = session.client.delete(path, candidate.data_version);
         match session.once("deleting", path, deadline, request).await? {
             Ok(()) => return Ok(Broken::Removed),
-            Err(Error::NoNode) => return Ok(if sent { Broken::Removed } else { Broken::Gone }),
-            Err(Error::BadVersion) => return Ok(Broken::Changed),
-            Err(Error::NotEmpty) => return Ok(Broken::HasChildren),
-            Err(error) if !is_definite(&error) && is_interrupted(&error) => sent = true,
+            Err(Error::Server(ErrorCode::NoNode)) => {
+                return Ok(if sent { Broken::Removed } else { Broken::Gone });
+            }
+            Err(Error::Server(ErrorCode::BadVersion)) => return Ok(Broken::Changed),
+            Err(Error::Server(ErrorCode::NotEmpty)) => return Ok(Broken::HasChildren),
+            Err(error) if error.is_interrupted() => sent = true,
             Err(error) => return Err(ZkError::of("deleting", path, &error)),
         }
     }

@@ -1,12 +1,14 @@
 //! What can go wrong with ZooKeeper, grouped by what a caller does about it.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
 use treekeeper_core::model::remedy::{Again, Remedy};
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
-use zookeeper_client::Error;
+use treekeeper_zookeeper::sasl::SaslError;
+use treekeeper_zookeeper::{End, Error, ErrorCode};
 
 /// An error of the adapter. `Display` names the action and its path.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -34,6 +36,27 @@ pub enum ZkError {
     Configuration(String),
     #[error("ZooKeeper refused the credentials")]
     AuthFailed,
+    /// The servers admit only authenticated clients.
+    #[error("ZooKeeper requires authentication, and has closed the session")]
+    AuthRequired,
+    /// The SASL mechanism gave up.
+    #[error(transparent)]
+    Sasl(SaslError),
+    /// A server's certificate names no host in the way that TLS libraries require.
+    #[error(
+        "the certificate of the ZooKeeper server {} needs a subjectAltName; a host name in the CN is not enough",
+        printable(host)
+    )]
+    NoSubjectAltName { host: String },
+    /// The servers refuse ephemeral znodes, without which there is no lock.
+    #[error("the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them")]
+    LocalSessions,
+    /// The servers are too old for persistent watches, or are ClickHouse Keeper.
+    #[error("the servers have no persistent watches")]
+    NoPersistentWatches,
+    /// The servers' watch manager refuses persistent watches.
+    #[error("the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches")]
+    WatchManager,
     /// The servers have no SASL.
     #[error("the servers took no credentials: they have no SASL, and the session would be anonymous")]
     Anonymous,
@@ -89,18 +112,30 @@ impl ZkError {
     /// Returns the error for `source`, which occurred while `action` on `path`.
     pub fn of(action: &'static str, path: &str, source: &Error) -> ZkError {
         match source {
-            Error::NoNode => ZkError::NoNode(path.to_owned()),
-            Error::NoAuth => ZkError::Denied {
+            Error::Server(ErrorCode::NoNode) => ZkError::NoNode(path.to_owned()),
+            Error::Server(ErrorCode::NoAuth) => ZkError::Denied {
                 action,
                 path: path.to_owned(),
             },
-            Error::AuthFailed => ZkError::AuthFailed,
-            Error::Unimplemented => ZkError::TooOld(about(action, path)),
-            Error::SessionExpired | Error::ClientClosed => ZkError::SessionLost(about(action, path)),
+            Error::Server(ErrorCode::AuthFailed) => ZkError::AuthFailed,
+            Error::Server(ErrorCode::EphemeralOnLocalSession) => ZkError::LocalSessions,
+            Error::Server(ErrorCode::Unimplemented) => ZkError::TooOld(about(action, path)),
+            Error::Ended(end) => ZkError::of_end(end, about(action, path)),
             other => ZkError::Client {
                 action: about(action, path),
                 source: other.clone(),
             },
+        }
+    }
+
+    /// Returns the error for a session that ended during `action`.
+    pub(super) fn of_end(end: &End, action: String) -> ZkError {
+        match end {
+            End::Expired | End::Closed | End::WatchesRefused => ZkError::SessionLost(action),
+            End::AuthFailed => ZkError::AuthFailed,
+            End::AuthRequired => ZkError::AuthRequired,
+            End::NoSasl => ZkError::Anonymous,
+            End::Sasl(error) => ZkError::Sasl(error.clone()),
         }
     }
 
@@ -109,11 +144,12 @@ impl ZkError {
         match self {
             ZkError::Ambiguous(_) => Code::OUTCOME_UNKNOWN,
             ZkError::SessionLost(_) => Code::SESSION_LOST,
-            ZkError::Unreachable { .. } => Code::UNREACHABLE,
+            ZkError::Unreachable { .. } | ZkError::NoSubjectAltName { .. } => Code::UNREACHABLE,
             ZkError::NoQuorum(_) => Code::NO_QUORUM,
-            ZkError::TooOld(_) => Code::TOO_OLD,
+            ZkError::TooOld(_) | ZkError::NoPersistentWatches => Code::TOO_OLD,
+            ZkError::LocalSessions | ZkError::WatchManager => Code::SERVER_SETUP,
             ZkError::Denied { .. } => Code::DENIED,
-            ZkError::AuthFailed => Code::AUTH_FAILED,
+            ZkError::AuthFailed | ZkError::AuthRequired | ZkError::Sasl(_) => Code::AUTH_FAILED,
             ZkError::Anonymous => Code::ANONYMOUS,
             ZkError::NoNode(_) => Code::NO_NODE,
             ZkError::NoChroot(_) => Code::NO_CHROOT,
@@ -145,7 +181,24 @@ impl ZkError {
                  that runs with readonlymode.enabled"
             }
             ZkError::TooOld(_) => "use ZooKeeper 3.4 or newer; `treekeeper doctor` shows what a server lacks",
-            ZkError::AuthFailed => "check the credentials that [auth] names",
+            ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials that [auth] names",
+            ZkError::AuthRequired => {
+                "configure credentials in [auth], of the scheme that the servers enforce"
+            }
+            ZkError::NoSubjectAltName { host } => {
+                let kind = if host.parse::<IpAddr>().is_ok() {
+                    "ip"
+                } else {
+                    "dns"
+                };
+                return Some(Remedy::said(format!(
+                    "issue the certificate again, and pass `-ext SAN={kind}:{}` to keytool",
+                    printable(host)
+                )));
+            }
+            ZkError::LocalSessions => "set localSessionsUpgradingEnabled=true in zoo.cfg on every server",
+            ZkError::NoPersistentWatches => "use Apache ZooKeeper 3.6 or newer",
+            ZkError::WatchManager => "remove zookeeper.watchManagerName from the options of every server",
             ZkError::Anonymous => {
                 "set up SASL on every server (authProvider.sasl and a JAAS file), or use `digest` in [auth]"
             }
@@ -157,7 +210,7 @@ impl ZkError {
             ZkError::Ambiguous(_) => "run `treekeeper status` when ZooKeeper answers again",
             ZkError::SessionLost(_) | ZkError::Deadline { .. } => return Some(Again::AtOnce.into()),
             ZkError::Client {
-                source: Error::InvalidAcl,
+                source: Error::Server(ErrorCode::InvalidAcl),
                 ..
             } => "check `acl` in [auth]: this server doesn't know a scheme or an id that it names",
             ZkError::Configuration(_)
@@ -196,48 +249,17 @@ impl From<ZkError> for Failure {
     }
 }
 
-/// Returns whether `error` is an error code inside a reply: a definite "not applied"
-/// (docs/internals/protocol.md, "Lost replies").
-///
-/// After any other error it may or may not have been applied.
-pub fn is_definite(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::NoNode
-            | Error::NoAuth
-            | Error::BadVersion
-            | Error::NoChildrenForEphemerals
-            | Error::NodeExists
-            | Error::NotEmpty
-            | Error::InvalidAcl
-            | Error::NotReadOnly
-            | Error::QuotaExceeded
-            | Error::Throttled
-            | Error::MarshallingError
-            | Error::BadArguments(_)
-            | Error::Unimplemented
-    )
-}
-
-/// Returns whether the connection broke but the session may live: the client reconnects by itself.
-pub fn is_interrupted(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::ConnectionLoss | Error::Timeout | Error::Custom(_) | Error::SessionMoved
-    )
-}
-
 /// Returns the planner's term for a server's refusal of one operation.
 pub fn op_fault(error: &Error) -> OpFault {
     match error {
-        Error::NoNode => OpFault::NoNode,
-        Error::NodeExists => OpFault::NodeExists,
-        Error::BadVersion => OpFault::BadVersion,
-        Error::NotEmpty => OpFault::NotEmpty,
-        Error::NoAuth => OpFault::NoAuth,
-        Error::NoChildrenForEphemerals => OpFault::NoChildrenForEphemerals,
-        Error::QuotaExceeded => OpFault::Quota,
-        Error::InvalidAcl => OpFault::InvalidAcl,
+        Error::Server(ErrorCode::NoNode) => OpFault::NoNode,
+        Error::Server(ErrorCode::NodeExists) => OpFault::NodeExists,
+        Error::Server(ErrorCode::BadVersion) => OpFault::BadVersion,
+        Error::Server(ErrorCode::NotEmpty) => OpFault::NotEmpty,
+        Error::Server(ErrorCode::NoAuth) => OpFault::NoAuth,
+        Error::Server(ErrorCode::NoChildrenForEphemerals) => OpFault::NoChildrenForEphemerals,
+        Error::Server(ErrorCode::QuotaExceeded) => OpFault::Quota,
+        Error::Server(ErrorCode::InvalidAcl) => OpFault::InvalidAcl,
         other => OpFault::Other(other.to_string()),
     }
 }

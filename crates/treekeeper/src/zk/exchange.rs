@@ -10,11 +10,12 @@ use treekeeper_core::exchange::{
     Ask, Created, Delivery, Exchange, Found, Heard, Multi, Need, NewNode, Read, Step, Write,
 };
 use treekeeper_core::model::{ZnodePath, Zxid};
-use zookeeper_client::{Acls, CreateMode, Error, MultiWriteError, MultiWriteResult, MultiWriter};
+use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::NewAcls;
 use super::answer::{found, stat_of};
-use super::error::{about, is_definite, op_fault};
+use super::error::{about, op_fault};
+use super::node_watch::watch_node;
 use super::{ReadMethod, Session, ZkError, observe};
 
 /// The result of one attempt, apart from the deadline.
@@ -63,10 +64,10 @@ impl Session {
         let (action, path) = subject(ask);
         match self.once(action, path, deadline, self.attempt(ask)).await? {
             Ok(heard) => Ok(heard),
-            Err(error) if self.client.state().is_terminated() => {
+            Err(error) if self.client.has_ended() => {
                 Err(ZkError::SessionLost(format!("{}: {error}", about(action, path))))
             }
-            Err(error @ Error::Unimplemented) => Err(ZkError::of(action, path, &error)),
+            Err(error) if is_unsupported(&error) => Err(ZkError::of(action, path, &error)),
             Err(error) => Ok(Heard::Lost(error.to_string())),
         }
     }
@@ -79,19 +80,14 @@ impl Session {
                 reads => certain(self.read_many(reads).await),
             },
             Ask::Stat(path) => {
-                let found = self.client.check_stat(path.as_str()).await;
-                let heard = |found: Option<zookeeper_client::Stat>| {
+                let found = self.client.exists(path.as_str()).await;
+                let heard = |found: Option<treekeeper_zookeeper::Stat>| {
                     Heard::Stat(found.as_ref().map(stat_of), self.id())
                 };
                 certain(found.map(heard))
             }
             Ask::Create(node) => certain(self.create(node).await.map(Heard::Created)),
-            Ask::Delete(path) => certain(
-                self.client
-                    .delete(path.as_str(), None)
-                    .await
-                    .map(|()| Heard::Done),
-            ),
+            Ask::Delete(path) => certain(self.client.delete(path.as_str(), -1).await.map(|()| Heard::Done)),
             Ask::Write(multi) => {
                 // It writes our own nodes, or is made to be refused.
                 let acls = self.new_acls([]).await?;
@@ -107,35 +103,28 @@ impl Session {
                 read.map(|(data, stat)| Found::Data(data.into(), stat_of(&stat)))
             }
             Read::Children(path) => {
-                let listed = self.client.list_children(path.as_str()).await;
+                let listed = self.client.get_children(path.as_str()).await;
                 listed.map(Found::Children)
             }
         };
         match found {
-            Err(Error::NoNode) => Ok(Heard::Found(vec![Found::Absent])),
+            Err(Error::Server(ErrorCode::NoNode)) => Ok(Heard::Found(vec![Found::Absent])),
             found => Ok(Heard::Found(vec![found?])),
         }
     }
 
     async fn read_many(&self, reads: &[Read]) -> Result<Heard, Error> {
-        let mut reader = self.client.new_multi_reader();
+        let mut reader = MultiRead::new(&self.client);
         for read in reads {
             match read {
-                Read::Data(path) => reader.add_get_data(path.as_str())?,
-                Read::Children(path) => reader.add_get_children(path.as_str())?,
+                Read::Data(path) => reader.get_data(path.as_str()),
+                Read::Children(path) => reader.get_children(path.as_str()),
             }
         }
-        let results = match reader.commit().await {
-            Err(Error::Unimplemented) => return Ok(Heard::Unsupported),
-            results => results?,
-        };
-        let results = found(results);
-        if results.len() != reads.len() {
-            let (answers, reads) = (results.len(), reads.len());
-            let message = format!("{answers} answers to {reads} questions");
-            return Err(Error::UnexpectedError(message));
+        match reader.send().await {
+            Err(Error::Server(ErrorCode::Unimplemented)) => Ok(Heard::Unsupported),
+            reads => Ok(Heard::Found(found(reads?))),
         }
-        Ok(Heard::Found(results))
     }
 
     async fn create(&self, node: &NewNode) -> Result<Created, Error> {
@@ -149,31 +138,25 @@ impl Session {
             NewNode::Persistent(path, _) => acls.of(path),
             NewNode::EphemeralSequential { .. } => &acls.own,
         };
-        let options = mode.with_acls(Acls::new(acls));
-        let creating = self.client.create(node.path(), data, &options);
-        let ((stat, sequence), siblings) = match node {
+        let creating = self.client.create(node.path(), data, acls, mode);
+        let (created, siblings) = match node {
             NewNode::Persistent(..) => (creating.await?, None),
             NewNode::EphemeralSequential { prefix, .. } => {
                 let directory = prefix.rsplit_once('/').map_or("/", |(directory, _)| directory);
                 // Both are sent at once and answered in this order: the list has the new node.
-                let (created, listed) = join(creating, self.client.list_children(directory)).await;
+                let (created, listed) = join(creating, self.client.get_children(directory)).await;
                 (created?, listed.ok())
             }
         };
-        let path = match node {
-            NewNode::Persistent(path, _) => path.clone(),
-            NewNode::EphemeralSequential { prefix, .. } => {
-                ZnodePath::parse(&format!("{prefix}{sequence}"))
-                    .map_err(|error| Error::UnexpectedError(error.to_string()))?
+        let path = ZnodePath::of_server(&created.path).ok_or(Error::Server(ErrorCode::BadArguments))?;
+        // Only the time of what has a place in a queue counts.
+        let ctime_ms = match (created.stat, node) {
+            (Some(stat), _) => stat.ctime,
+            (None, NewNode::Persistent(..)) => 0,
+            (None, NewNode::EphemeralSequential { .. }) => {
+                let stat = self.client.exists(path.as_str()).await?;
+                stat.ok_or(Error::Server(ErrorCode::NoNode))?.ctime
             }
-        };
-        // Servers before 3.5 return no stat; the time counts for what has a place in a queue.
-        let ctime_ms = match node {
-            NewNode::EphemeralSequential { .. } if stat.is_invalid() => {
-                let stat = self.client.check_stat(path.as_str()).await?;
-                stat.ok_or(Error::NoNode)?.ctime
-            }
-            _ => stat.ctime,
         };
         Ok(Created {
             path,
@@ -182,48 +165,29 @@ impl Session {
         })
     }
 
-    /// Sends one transaction, with the ACLs of what it creates.
-    pub(super) fn write<'a>(
-        &'a self,
-        multi: &Multi,
-        acls: &NewAcls,
-    ) -> impl Future<Output = Attempt> + use<'a> {
-        // This sends the request; the future only waits for the reply.
-        let sent = self.fill(multi, acls).map(|mut writer| writer.commit());
-        async move {
-            match sent {
-                // A path that the client itself rejects was never sent.
-                Err(error) => Ok(Heard::Refused(None, op_fault(&error))),
-                Ok(reply) => match reply.await {
-                    Ok(results) => Ok(Heard::Applied(results.iter().filter_map(zxid).next_back())),
-                    Err(MultiWriteError::OperationFailed { index, source }) if is_definite(&source) => {
-                        Ok(Heard::Refused(Some(index), op_fault(&source)))
-                    }
-                    Err(MultiWriteError::RequestFailed { source }) if is_definite(&source) => {
-                        Ok(Heard::Refused(None, op_fault(&source)))
-                    }
-                    Err(error) => Err(Error::from(error)),
-                },
-            }
-        }
-    }
-
-    fn fill(&self, multi: &Multi, acls: &NewAcls) -> Result<MultiWriter<'_>, Error> {
-        let mut writer = self.client.new_multi_writer();
+    /// Sends one transaction now, with the ACLs of what it creates; the future only waits for the reply.
+    pub(super) fn write(&self, multi: &Multi, acls: &NewAcls) -> impl Future<Output = Attempt> + use<> {
+        let mut writer = MultiWrite::new(&self.client);
         for write in multi.writes() {
             match write {
-                Write::Check(path, version) => writer.add_check_version(path.as_str(), version.0)?,
+                Write::Check(path, version) => writer.check(path.as_str(), version.0),
                 Write::Create(path, data) => {
-                    let options = CreateMode::Persistent.with_acls(Acls::new(acls.of(path)));
-                    writer.add_create(path.as_str(), data, &options)?;
+                    writer.create(path.as_str(), data, acls.of(path), CreateMode::Persistent)
                 }
-                Write::Set(path, data, version) => {
-                    writer.add_set_data(path.as_str(), data, Some(version.0))?;
-                }
-                Write::Delete(path, version) => writer.add_delete(path.as_str(), Some(version.0))?,
+                Write::Set(path, data, version) => writer.set_data(path.as_str(), data, version.0),
+                Write::Delete(path, version) => writer.delete(path.as_str(), version.0),
             }
         }
-        Ok(writer)
+        let reply = writer.send();
+        async move {
+            match reply.await {
+                Ok(zxid) => Ok(Heard::Applied(zxid.map(Zxid))),
+                Err(MultiError { operation, error }) if error.is_definite() => {
+                    Ok(Heard::Refused(operation, op_fault(&error)))
+                }
+                Err(unknown) => Err(unknown.error),
+            }
+        }
     }
 
     /// Waits until the time is over or the watched znode changes, whichever comes first.
@@ -232,20 +196,20 @@ impl Session {
             tokio::time::sleep(at_most).await;
             return Ok(());
         };
-        let watch = || self.client.check_and_watch_stat(path);
-        if let (Some(_), watcher) = self.repeat("watching", path, watch).await? {
-            let _ = tokio::time::timeout(at_most, watcher.changed()).await;
+        if let (watch, true) = watch_node(self, path).await? {
+            let _ = tokio::time::timeout(at_most, watch.wait()).await;
         }
         Ok(())
     }
 }
 
 /// Turns an error code inside a reply into a definite answer. Everything else stays an error, and so does a
-/// request that the server does not know: no exchange can go on without it.
+/// request that the servers do not support: no exchange can go on without it.
 fn certain(result: Result<Heard, Error>) -> Attempt {
     match result {
-        Err(Error::Unimplemented) => Err(Error::Unimplemented),
-        Err(error) if is_definite(&error) => Ok(Heard::Refused(None, op_fault(&error))),
+        Err(error) if error.is_definite() && !is_unsupported(&error) => {
+            Ok(Heard::Refused(None, op_fault(&error)))
+        }
         other => other,
     }
 }
@@ -263,9 +227,9 @@ fn subject(ask: &Ask) -> (&'static str, &str) {
     }
 }
 
-fn zxid(result: &MultiWriteResult) -> Option<Zxid> {
-    match result {
-        MultiWriteResult::SetData { stat } => Some(Zxid(stat.mzxid)),
-        _ => None,
-    }
+fn is_unsupported(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Server(ErrorCode::Unimplemented | ErrorCode::EphemeralOnLocalSession)
+    )
 }

@@ -2,8 +2,9 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::model::history::{Entry, HISTORY_PATH, Recorded, number};
-use zookeeper_client::Stat;
+use treekeeper_zookeeper::Stat;
 
+use super::session::Presence;
 use super::{Session, ZkError};
 
 /// Reads in flight at once.
@@ -14,14 +15,13 @@ const READS_IN_FLIGHT_MAX: usize = 32;
 /// # Errors
 /// NoAuth on the whole history, a missing chroot, a lost session, the request deadline.
 pub async fn read_history(session: &Session) -> Result<Vec<Recorded>, ZkError> {
-    let list = || session.client.list_children(HISTORY_PATH);
+    let list = || session.client.get_children(HISTORY_PATH);
     let names = match session.repeat("listing", HISTORY_PATH, list).await {
         Ok(names) => names,
         Err(ZkError::NoNode(_)) => {
-            let root = || session.client.check_stat("/");
-            return match session.repeat("reading", "/", root).await? {
-                Some(_) => Ok(Vec::new()),
-                None => Err(ZkError::NoChroot(session.chroot().to_owned())),
+            return match session.presence("/").await? {
+                Presence::Absent => Err(ZkError::NoChroot(session.chroot().to_owned())),
+                Presence::Unreadable | Presence::Present(_) => Ok(Vec::new()),
             };
         }
         Err(error) => return Err(error),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use treekeeper_core::model::cluster::HostsNode;
 use treekeeper_core::model::{DataVersion, Properties, ZnodePath, decode};
-use zookeeper_client::{Acls, CreateMode, Error, OneshotWatcher, Stat};
+use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode, MultiWrite, OneShot};
 
 use super::host_property::{TRIES_MAX, busy};
 use super::{Session, ZkError};
@@ -30,12 +30,12 @@ pub enum Claim {
 pub async fn claim_host(session: &Session, path: &ZnodePath, data: &[u8]) -> Result<Claim, ZkError> {
     let (text, client) = (path.as_str(), &session.client);
     // Everybody may write it, as the original's: operators set properties of hosts.
-    let options = CreateMode::Ephemeral.with_acls(Acls::anyone_all());
+    let (open, mode) = (Acl::open(), CreateMode::Ephemeral);
     for _ in 0..TRIES_MAX {
         let found = session.repeat("reading", text, || client.get_data(text)).await;
         let (old, stat) = match found {
             Err(ZkError::NoNode(_)) => {
-                let create = async || applied(client.create(text, data, &options).await.map(drop));
+                let create = async || applied(client.create(text, data, &open, mode).await.map(drop));
                 match session.repeat("creating", text, create).await? {
                     true => return Ok(Claim::Ours),
                     false => continue,
@@ -45,17 +45,17 @@ pub async fn claim_host(session: &Session, path: &ZnodePath, data: &[u8]) -> Res
         };
         match stat.ephemeral_owner {
             owner if owner == session.id() => {
-                let write = async || applied(client.set_data(text, data, Some(stat.version)).await.map(drop));
+                let write = async || applied(client.set_data(text, data, stat.version).await.map(drop));
                 if old == data || session.repeat("writing", text, write).await? {
                     return Ok(Claim::Ours);
                 }
             }
             0 => {
                 let replace = async || {
-                    let mut writer = client.new_multi_writer();
-                    writer.add_delete(text, Some(stat.version))?;
-                    writer.add_create(text, data, &options)?;
-                    applied(writer.commit().await.map(drop).map_err(Error::from))
+                    let mut writer = MultiWrite::new(client);
+                    writer.delete(text, stat.version);
+                    writer.create(text, data, &open, mode);
+                    applied(writer.send().await.map(drop).map_err(Error::from))
                 };
                 if session.repeat("replacing", text, replace).await? {
                     return Ok(Claim::Replaced(decode(&old).into_properties()));
@@ -71,7 +71,7 @@ pub async fn claim_host(session: &Session, path: &ZnodePath, data: &[u8]) -> Res
 fn applied(written: Result<(), Error>) -> Result<bool, Error> {
     match written {
         Ok(()) => Ok(true),
-        Err(Error::BadVersion | Error::NoNode | Error::NodeExists) => Ok(false),
+        Err(Error::Server(ErrorCode::BadVersion | ErrorCode::NoNode | ErrorCode::NodeExists)) => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -81,7 +81,7 @@ fn applied(written: Result<(), Error>) -> Result<bool, Error> {
 /// # Errors
 /// A lost session.
 pub async fn has_host(session: &Session, path: &ZnodePath) -> Result<bool, ZkError> {
-    let stat = stat(session, path).await?;
+    let stat = session.presence(path.as_str()).await?.stat();
     Ok(stat.is_some_and(|stat| stat.ephemeral_owner == session.id()))
 }
 
@@ -90,24 +90,18 @@ pub async fn has_host(session: &Session, path: &ZnodePath) -> Result<bool, ZkErr
 /// # Errors
 /// A lost session.
 pub async fn is_asked_for(session: &Session, hosts: &ZnodePath, at: DataVersion) -> Result<bool, ZkError> {
-    let stat = stat(session, hosts).await?;
+    let stat = session.presence(hosts.as_str()).await?.stat();
     Ok(stat.is_some_and(|stat| stat.version == at.0))
 }
 
-async fn stat(session: &Session, path: &ZnodePath) -> Result<Option<Stat>, ZkError> {
-    let text = path.as_str();
-    let read = || session.client.check_stat(text);
-    session.repeat("reading", text, read).await
-}
-
 /// Something that ends when the hosts' node is written, created or deleted.
-pub struct HostsChange(Option<OneshotWatcher>);
+pub struct HostsChange(Option<OneShot>);
 
 impl HostsChange {
     /// Waits for it.
     pub async fn wait(self) {
         match self.0 {
-            Some(watcher) => drop(watcher.changed().await),
+            Some(watcher) => watcher.fired().await,
             None => tokio::time::sleep(ABSENT_PAUSE).await,
         }
     }
@@ -122,7 +116,7 @@ pub async fn watch_hosts(
     path: &ZnodePath,
 ) -> Result<(Option<HostsNode>, HostsChange), ZkError> {
     let text = path.as_str();
-    let read = || session.client.get_and_watch_data(text);
+    let read = || session.client.watch_data(text);
     match session.repeat("reading", text, read).await {
         Ok((data, stat, watcher)) => {
             let node = HostsNode::new(&data, DataVersion(stat.version));

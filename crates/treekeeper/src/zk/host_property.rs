@@ -4,9 +4,9 @@
 //! was read.
 
 use treekeeper_core::model::{Text, Value, ZnodePath, decode, encode};
-use zookeeper_client::{Error, MultiWriteError};
+use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 
-use super::error::{about, is_definite};
+use super::error::about;
 use super::{Session, ZkError};
 
 /// Attempts when other clients write at the same time.
@@ -35,13 +35,11 @@ pub async fn change_host_property(
             action: about("setting", text),
             reason: error.to_string(),
         })?;
-        let mut writer = session.client.new_multi_writer();
-        writer
-            .add_set_data(text, &data, Some(stat.version))
-            .map_err(|error| ZkError::of("writing", text, &error))?;
+        let mut writer = MultiWrite::new(&session.client);
+        writer.set_data(text, &data, stat.version);
         let deadline = std::time::Instant::now() + session.request_timeout;
         match session
-            .once("writing", text, deadline, writer.commit())
+            .once("writing", text, deadline, writer.send())
             .await
             .map_err(|_| ZkError::Ambiguous(about("writing", text)))?
         {
@@ -53,15 +51,18 @@ pub async fn change_host_property(
 }
 
 /// Returns Ok if reading again can help: after a conflict or a lost reply.
-fn judge(session: &Session, path: &str, error: MultiWriteError) -> Result<(), ZkError> {
+fn judge(session: &Session, path: &str, error: MultiError) -> Result<(), ZkError> {
     let error = Error::from(error);
-    if matches!(error, Error::BadVersion | Error::NodeExists | Error::NoNode) {
+    if matches!(
+        error,
+        Error::Server(ErrorCode::BadVersion | ErrorCode::NodeExists | ErrorCode::NoNode)
+    ) {
         return Ok(());
     }
-    if is_definite(&error) {
+    if error.is_definite() {
         return Err(ZkError::of("writing", path, &error));
     }
-    if session.client.state().is_terminated() {
+    if session.client.has_ended() {
         return Err(ZkError::Ambiguous(about("writing", path)));
     }
     Ok(())

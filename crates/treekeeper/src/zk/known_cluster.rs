@@ -94,7 +94,7 @@ async fn is_complete(session: &Session, path: &ZnodePath, live: &LiveTree) -> Re
     let Some(id) = live.find(path) else {
         return Ok(false);
     };
-    let list = || session.client.list_children(path.as_str());
+    let list = || session.client.get_children(path.as_str());
     let known = || live.children(id).map(|child| live.name(child));
     let scope = Scope {
         subtrees: Vec::new(),

@@ -12,7 +12,6 @@ mod answer;
 mod as_deployed;
 mod cluster;
 mod commit;
-mod connect_error;
 mod contenders;
 mod dial;
 mod error;
@@ -21,17 +20,16 @@ mod four_letters;
 mod history;
 mod host_node;
 mod host_property;
-mod identity;
 mod known_cluster;
 mod live_cache;
 mod lock;
 mod new_acls;
+mod node_watch;
 mod options;
 mod own_node;
 mod playground;
 mod probe;
 mod read;
-mod resume;
 mod roster;
 mod servers;
 mod session;
@@ -56,21 +54,21 @@ pub use known_cluster::KnownCluster;
 pub use live_cache::LiveCache;
 pub use lock::{HeldLock, acquire, barrier, departed, prepare, write_once};
 pub use new_acls::{restricted, restricted_in};
+pub use node_watch::NodeWatch;
 pub use options::{Credentials, SessionOptions, TlsFiles};
 pub use own_node::{Elected, OwnNode, create_own, delete_own, elect, list_own, put_own, read_own, write_own};
 pub use playground::{Playground, converge};
 pub use probe::{
-    Quota, ServerAnswer, ServerFacts, newest_write_ms, quotas, reads_many_at_once, round_trip, servers,
-    takes_bytes, watches_last,
+    PersistentWatches, Quota, ServerAnswer, ServerFacts, newest_write_ms, persistent_watches, quotas,
+    reads_many_at_once, round_trip, servers, takes_bytes, takes_ephemerals,
 };
 pub use read::{ExpectedChildren, observe, observe_more, observe_permitted, top_level};
-pub use resume::SessionKey;
 pub use roster::{Remembered, forget_host, remember_host};
 pub use servers::split;
-pub use session::Session;
+pub use session::{Session, SessionKey};
 pub use slots::{
-    NodeWatch, Slot, Slots, free_slot, free_slots_of, leave_rollout, read_canaries, read_rollout,
-    read_roster, renew_slot, take_slot, watch_host, write_host_at,
+    Slot, Slots, free_slot, free_slots_of, leave_rollout, read_canaries, read_rollout, read_roster,
+    renew_slot, take_slot, watch_host, write_host_at,
 };
 pub use treekeeper_core::exchange::ReadMethod;
 pub use view::{Children, Znode, children_after, look_at};

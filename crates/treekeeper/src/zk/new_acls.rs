@@ -6,7 +6,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::Restricted;
 use treekeeper_core::plan::{Change, Plan};
-use zookeeper_client::{Acl, Acls, Error};
+use treekeeper_zookeeper::{Acl, Error, ErrorCode};
 
 use super::acl::{NewAcl, NewAcls, is_open, readable};
 use super::{Session, ZkError};
@@ -72,13 +72,13 @@ impl Session {
             found: HashMap::new(),
         };
         if let NewAcl::Open = self.new_acl {
-            let open = Acls::anyone_all().to_vec();
+            let open = Acl::open();
             return Ok(of_all(open.clone(), open.clone(), open));
         }
         let root = self.root_acl.get_or_try_init(|| self.read_root_acl()).await?;
         // What we create we must be able to write again, whoever may write in `/`.
         let shared = match self.is_authenticated && !is_open(root) {
-            true => [&root[..], &Acls::creator_all()[..]].concat(),
+            true => [&root[..], &Acl::creator()[..]].concat(),
             false => root.clone(),
         };
         if let NewAcl::Given(given) = &self.new_acl {
@@ -105,7 +105,7 @@ impl Session {
     async fn live_acl(&self, path: &ZnodePath) -> Result<Option<(String, Vec<Acl>)>, Error> {
         match self.client.get_acl(path.as_str()).await {
             Ok((acls, _)) => Ok(Some((path.as_str().to_owned(), acls))),
-            Err(Error::NoNode) => Ok(None),
+            Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -114,8 +114,8 @@ impl Session {
         match self.client.get_acl("/").await {
             Ok((acls, _)) => Ok(acls),
             // Nobody knows who may look there, so nobody but us may look at what is new.
-            Err(Error::NoAuth) if self.is_authenticated => Ok(Acls::creator_all().to_vec()),
-            Err(Error::NoAuth) => Ok(Acls::anyone_all().to_vec()),
+            Err(Error::Server(ErrorCode::NoAuth)) if self.is_authenticated => Ok(Acl::creator()),
+            Err(Error::Server(ErrorCode::NoAuth)) => Ok(Acl::open()),
             Err(error) => Err(error),
         }
     }

@@ -6,7 +6,7 @@ use treekeeper_core::model::DataVersion;
 use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::reconciler::Role;
 use treekeeper_core::reconciler::election::{self, LEADER_PATH};
-use zookeeper_client::{Acls, CreateMode, Error};
+use treekeeper_zookeeper::{CreateMode, Error, ErrorCode};
 
 use super::{Session, ZkError};
 
@@ -42,7 +42,7 @@ pub async fn read_own(session: &Session, path: &str) -> Result<Option<OwnNode>, 
 /// # Errors
 /// NoAuth, a lost session, the request deadline.
 pub async fn list_own(session: &Session, path: &str) -> Result<Vec<String>, ZkError> {
-    let list = || session.client.list_children(path);
+    let list = || session.client.get_children(path);
     match session.repeat("listing", path, list).await {
         Err(ZkError::NoNode(_)) => Ok(Vec::new()),
         listed => listed,
@@ -86,9 +86,9 @@ pub async fn write_own(
     version: DataVersion,
 ) -> Result<bool, ZkError> {
     let write = || async {
-        match session.client.set_data(path, data, Some(version.0)).await {
+        match session.client.set_data(path, data, version.0).await {
             Ok(_) => Ok(true),
-            Err(Error::BadVersion | Error::NoNode) => Ok(false),
+            Err(Error::Server(ErrorCode::BadVersion | ErrorCode::NoNode)) => Ok(false),
             Err(error) => Err(error),
         }
     };
@@ -112,8 +112,8 @@ pub async fn put_own(session: &Session, path: &str, data: &[u8]) -> Result<(), Z
 /// NoAuth, a lost session, the request deadline.
 pub async fn delete_own(session: &Session, path: &str) -> Result<(), ZkError> {
     let delete = || async {
-        match session.client.delete(path, None).await {
-            Ok(()) | Err(Error::NoNode) => Ok(()),
+        match session.client.delete(path, -1).await {
+            Ok(()) | Err(Error::Server(ErrorCode::NoNode)) => Ok(()),
             Err(error) => Err(error),
         }
     };
@@ -156,8 +156,11 @@ async fn create_candidate(session: &Session, data: &[u8]) -> Result<(), ZkError>
     let path = format!("{LEADER_PATH}/{}", election::candidate(session.id()));
     let create = || async {
         let acls = session.new_acls([]).await?;
-        let options = CreateMode::EphemeralSequential.with_acls(Acls::new(&acls.own));
-        session.client.create(&path, data, &options).await.map(drop)
+        session
+            .client
+            .create(&path, data, &acls.own, CreateMode::EphemeralSequential)
+            .await
+            .map(drop)
     };
     match session.repeat("creating", &path, create).await {
         Err(ZkError::NoNode(_)) => create_parents(session, &path).await?,

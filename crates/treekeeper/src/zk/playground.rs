@@ -8,7 +8,7 @@ use super::{Session, ZkError, read_cluster};
 use treekeeper_core::model::cluster::HOSTS_PATH;
 use treekeeper_core::model::{Properties, Text, encode};
 use treekeeper_core::operation::Depth;
-use zookeeper_client::Error;
+use treekeeper_zookeeper::{Error, ErrorCode};
 
 /// How often everything is listed and deleted again because new nodes appeared: the last command's session
 /// may not be over yet.
@@ -87,7 +87,7 @@ pub async fn converge(session: &Session, host: &str) -> Result<(), ZkError> {
     })?;
     if !session.create_absent(&path, &data).await? {
         session
-            .repeat("setting", &path, || session.client.set_data(&path, &data, None))
+            .repeat("setting", &path, || session.client.set_data(&path, &data, -1))
             .await?;
     }
     Ok(())
@@ -95,7 +95,7 @@ pub async fn converge(session: &Session, host: &str) -> Result<(), ZkError> {
 
 async fn children(session: &Session, path: &str) -> Result<Vec<String>, ZkError> {
     let listed = session
-        .repeat("listing", path, || session.client.list_children(path))
+        .repeat("listing", path, || session.client.get_children(path))
         .await;
     match listed {
         Err(ZkError::NoNode(_)) => Ok(Vec::new()),
@@ -107,11 +107,11 @@ async fn children(session: &Session, path: &str) -> Result<Vec<String>, ZkError>
 async fn delete(session: &Session, path: &str) -> Result<bool, ZkError> {
     session
         .repeat("deleting", path, || {
-            let request = session.client.delete(path, None);
+            let request = session.client.delete(path, -1);
             async move {
                 match request.await {
-                    Ok(()) | Err(Error::NoNode) => Ok(true),
-                    Err(Error::NotEmpty) => Ok(false),
+                    Ok(()) | Err(Error::Server(ErrorCode::NoNode)) => Ok(true),
+                    Err(Error::Server(ErrorCode::NotEmpty)) => Ok(false),
                     Err(error) => Err(error),
                 }
             }

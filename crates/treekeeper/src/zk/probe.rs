@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use treekeeper_core::model::cluster::{HOSTS_PATH, STATE_PATH};
 use treekeeper_core::model::{ZnodePath, printable};
-use zookeeper_client::{Acls, AddWatchMode, CreateMode, Error};
+use treekeeper_zookeeper::{Acl, CreateMode, End, Error, ErrorCode, MultiRead, MultiWrite};
 
 use super::four_letters::{ask, hangs, listens};
 use super::servers::split;
+use super::session::Presence;
 use super::{Session, SessionOptions, ZkError};
 
 /// Round trips that are measured.
@@ -50,6 +51,16 @@ pub enum ServerAnswer {
     Hanging,
     /// Nothing listens there.
     Absent,
+}
+
+/// Whether a server has persistent watches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PersistentWatches {
+    Supported,
+    /// It is older than 3.6, or is ClickHouse Keeper.
+    Unknown,
+    /// It is configured with a watch manager that has none.
+    RefusedByManager,
 }
 
 /// Asks every server of the connection string for its release.
@@ -96,11 +107,9 @@ pub async fn round_trip(session: &Session) -> Result<Duration, ZkError> {
     let mut times = Vec::with_capacity(ROUND_TRIPS);
     for _ in 0..ROUND_TRIPS {
         let started = Instant::now();
-        let stat = session
-            .repeat("reading", "/", || session.client.check_stat("/"))
-            .await?;
+        let presence = session.presence("/").await?;
         times.push(started.elapsed());
-        if stat.is_none() {
+        if presence == Presence::Absent {
             return Err(ZkError::NoChroot(session.chroot().to_owned()));
         }
     }
@@ -114,35 +123,64 @@ pub async fn round_trip(session: &Session) -> Result<Duration, ZkError> {
 /// A lost session, the request deadline.
 pub async fn reads_many_at_once(session: &Session) -> Result<bool, ZkError> {
     let request = || {
-        let mut reader = session.client.new_multi_reader();
-        let queued = reader.add_get_children("/");
+        let mut reader = MultiRead::new(&session.client);
+        reader.get_children("/");
         async move {
-            queued?;
-            understood(reader.commit().await.map(drop))
+            match reader.send().await {
+                Err(Error::Server(ErrorCode::Unimplemented)) => Ok(false),
+                read => read.map(|_| true),
+            }
         }
     };
     session.repeat("reading", "/", request).await
 }
 
-/// Returns whether the server supports persistent watches (3.6).
+/// Returns whether the server supports persistent watches.
 ///
 /// # Errors
 /// A lost session, the request deadline.
-pub async fn watches_last(session: &Session) -> Result<bool, ZkError> {
-    let request = || async {
-        let watcher = session.client.watch(HOSTS_PATH, AddWatchMode::Persistent).await;
-        understood(watcher.map(drop))
-    };
-    session.repeat("watching", HOSTS_PATH, request).await
-}
-
-/// A server that denies a request has understood it.
-fn understood(result: Result<(), Error>) -> Result<bool, Error> {
-    match result {
-        Ok(()) | Err(Error::NoAuth | Error::NoNode | Error::NotReadOnly) => Ok(true),
-        Err(Error::Unimplemented) => Ok(false),
+pub async fn persistent_watches(session: &Session) -> Result<PersistentWatches, ZkError> {
+    match session.watch_subtree(HOSTS_PATH, drop).await {
+        // A server that denies a request has understood it.
+        Ok(_) | Err(ZkError::Denied { .. }) => Ok(PersistentWatches::Supported),
+        Err(ZkError::NoPersistentWatches) => Ok(PersistentWatches::Unknown),
+        Err(ZkError::WatchManager) => Ok(PersistentWatches::RefusedByManager),
         Err(error) => Err(error),
     }
+}
+
+/// Checks that the server takes ephemeral znodes, by creating one below a parent that does not exist.
+///
+/// A transaction would not do: the server reports this refusal only for a single create.
+///
+/// # Errors
+/// [`ZkError::LocalSessions`], a lost session, the request deadline.
+pub async fn takes_ephemerals(session: &Session) -> Result<(), ZkError> {
+    let (path, acl) = (
+        format!("/treekeeper-doctor-{}/x", uuid::Uuid::new_v4()),
+        Acl::open(),
+    );
+    let request = async || match session
+        .client
+        .create(&path, b"", &acl, CreateMode::Ephemeral)
+        .await
+    {
+        Err(error) if error.is_definite() && error != Error::Server(ErrorCode::EphemeralOnLocalSession) => {
+            Ok(())
+        }
+        other => other.map(drop),
+    };
+    session
+        .repeat("creating an ephemeral znode in", "/", request)
+        .await
+}
+
+/// Sends a create behind a check that fails, and with it the transaction.
+async fn never_applied(session: &Session, data: &[u8]) -> Result<(), Error> {
+    let mut writer = MultiWrite::new(&session.client);
+    writer.check("/", NO_VERSION);
+    writer.create("/treekeeper-doctor", data, &Acl::open(), CreateMode::Persistent);
+    Ok(writer.send().await.map(drop)?)
 }
 
 /// Returns whether a request of `bytes` bytes reaches the server (`jute.maxbuffer`); the server must refuse
@@ -154,22 +192,16 @@ fn understood(result: Result<(), Error>) -> Result<bool, Error> {
 /// An answer that decides neither, the request deadline.
 pub async fn takes_bytes(session: &Session, bytes: usize) -> Result<bool, ZkError> {
     let data = vec![0; bytes];
-    let mut writer = session.client.new_multi_writer();
-    let queued = writer.add_check_version("/", NO_VERSION).and_then(|()| {
-        let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
-        // Never created: the check before it fails, and with it the transaction.
-        writer.add_create("/treekeeper-doctor", &data, &options)
-    });
-    queued.map_err(|error| ZkError::of("sending a large request to", "/", &error))?;
+    let request = never_applied(session, &data);
     let deadline = Instant::now() + session.request_timeout;
     let answer = session
-        .once("sending a large request to", "/", deadline, writer.commit())
+        .once("sending a large request to", "/", deadline, request)
         .await?;
-    match answer.map_err(Error::from) {
-        Err(Error::ConnectionLoss | Error::SessionExpired | Error::Custom(_)) => Ok(false),
-        Err(Error::BadVersion | Error::NoAuth | Error::NoNode) => Ok(true),
+    match answer {
+        Err(Error::ConnectionLoss | Error::Ended(End::Expired)) => Ok(false),
+        Err(Error::Server(ErrorCode::BadVersion | ErrorCode::NoAuth | ErrorCode::NoNode)) => Ok(true),
         Err(error) => Err(ZkError::of("sending a large request to", "/", &error)),
-        Ok(_) => Err(ZkError::Other {
+        Ok(()) => Err(ZkError::Other {
             action: "sending a large request".to_owned(),
             reason: format!("/ is at version {NO_VERSION}"),
         }),
@@ -215,9 +247,7 @@ pub async fn quotas(bare: &Session, chroot: &str, nodes: &[ZnodePath]) -> Result
 pub async fn newest_write_ms(session: &Session) -> Result<Option<i64>, ZkError> {
     let mut newest = None;
     for path in ["/", HOSTS_PATH, STATE_PATH] {
-        let stat = session
-            .repeat("reading", path, || session.client.check_stat(path))
-            .await?;
+        let stat = session.presence(path).await?.stat();
         newest = newest.max(stat.map(|stat| stat.mtime.max(stat.ctime)));
     }
     Ok(newest)

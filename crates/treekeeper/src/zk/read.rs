@@ -7,7 +7,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use treekeeper_core::exchange::{Batch, Expected, Found, ReadLimits, ReadMethod, TreeReader, What};
 use treekeeper_core::model::{DesiredNode, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::{OpFault, Scope};
-use zookeeper_client::Error;
+use treekeeper_zookeeper::{Error, ErrorCode, MultiRead};
 
 use super::answer::{found, stat_of};
 use super::{Session, ZkError};
@@ -44,7 +44,7 @@ impl ExpectedChildren {
 /// NoAuth, a lost session, the request deadline, a missing chroot.
 pub async fn top_level(session: &Session) -> Result<Vec<String>, ZkError> {
     let listed = session
-        .repeat("listing", "/", || session.client.list_children("/"))
+        .repeat("listing", "/", || session.client.get_children("/"))
         .await;
     let mut names = match listed {
         Err(ZkError::NoNode(_)) => return Err(ZkError::NoChroot(session.chroot().to_owned())),
@@ -166,7 +166,7 @@ async fn read_one(session: &Session, batch: &Batch) -> Result<Vec<Found>, ZkErro
             .await
             .map(|(data, stat)| Found::Data(data.into(), stat_of(&stat))),
         What::Children => session
-            .repeat("reading", path, || session.client.list_children(path))
+            .repeat("reading", path, || session.client.get_children(path))
             .await
             .map(Found::Children),
     };
@@ -180,16 +180,17 @@ async fn read_one(session: &Session, batch: &Batch) -> Result<Vec<Found>, ZkErro
 /// Reads a batch in one request; `None` if the server does not support multi-reads, or not this one.
 async fn read_many(session: &Session, batch: &Batch) -> Result<Option<Vec<Found>>, ZkError> {
     let request = || {
-        let mut reader = session.client.new_multi_reader();
-        let queued = batch.reads().try_for_each(|(what, path)| match what {
-            What::Data { .. } | What::Guess(_) => reader.add_get_data(path),
-            What::Children => reader.add_get_children(path),
-        });
+        let mut reader = MultiRead::new(&session.client);
+        for (what, path) in batch.reads() {
+            match what {
+                What::Data { .. } | What::Guess(_) => reader.get_data(path),
+                What::Children => reader.get_children(path),
+            }
+        }
         async move {
-            queued?;
-            match reader.commit().await {
+            match reader.send().await {
                 // Reads alone have short replies.
-                Err(Error::Unimplemented | Error::ReplyTooLong(_)) => Ok(None),
+                Err(Error::Server(ErrorCode::Unimplemented) | Error::ReplyTooLong) => Ok(None),
                 other => other.map(Some),
             }
         }

@@ -4,7 +4,7 @@
 
 use treekeeper_core::model::cluster::{Enrolment, ROSTER_PATH};
 use treekeeper_core::model::{DataVersion, ZnodePath};
-use zookeeper_client::{Acls, CreateMode, Error};
+use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode};
 
 use super::host_property::{TRIES_MAX, busy};
 use super::{Session, ZkError};
@@ -32,7 +32,7 @@ pub async fn remember_host(
     let path = ZnodePath::fixed(ROSTER_PATH).join(host);
     let (text, client) = (path.as_str(), &session.client);
     // As the hosts' own nodes: agents have no identity of their own.
-    let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+    let open = Acl::open();
     for _ in 0..TRIES_MAX {
         let read = session.repeat("reading", text, || client.get_data(text)).await;
         let (old, since_ms) = match read {
@@ -49,24 +49,32 @@ pub async fn remember_host(
         };
         let data = new.to_bytes();
         let write = async || match version {
-            Some(version) => client.set_data(text, &data, Some(version.0)).await.map(drop),
-            None => client.create(text, &data, &options).await.map(drop),
+            Some(version) => client.set_data(text, &data, version.0).await.map(drop),
+            None => client
+                .create(text, &data, &open, CreateMode::Persistent)
+                .await
+                .map(drop),
         };
         let written = session
             .repeat("writing", text, || async {
                 match write().await {
-                    Err(error @ (Error::BadVersion | Error::NodeExists | Error::NoNode)) => Ok(Some(error)),
+                    Err(
+                        error @ Error::Server(
+                            ErrorCode::BadVersion | ErrorCode::NodeExists | ErrorCode::NoNode,
+                        ),
+                    ) => Ok(Some(error)),
                     written => written.map(|()| None),
                 }
             })
             .await?;
         match written {
             None => return Ok(Remembered::Written),
-            Some(Error::NoNode) if version.is_none() => match session.create_absent(ROSTER_PATH, b"{}").await
-            {
-                Err(ZkError::NoNode(_)) => return Ok(Remembered::Nothing),
-                made => made.map(drop)?,
-            },
+            Some(Error::Server(ErrorCode::NoNode)) if version.is_none() => {
+                match session.create_absent(ROSTER_PATH, b"{}").await {
+                    Err(ZkError::NoNode(_)) => return Ok(Remembered::Nothing),
+                    made => made.map(drop)?,
+                }
+            }
             Some(_) => {}
         }
     }
@@ -80,7 +88,7 @@ pub async fn remember_host(
 pub async fn forget_host(session: &Session, host: &str) -> Result<bool, ZkError> {
     let path = ZnodePath::fixed(ROSTER_PATH).join(host);
     let text = path.as_str();
-    let delete = || session.client.delete(text, None);
+    let delete = || session.client.delete(text, -1);
     match session.repeat("deleting", text, delete).await {
         Ok(()) => Ok(true),
         Err(ZkError::NoNode(_)) => Ok(false),

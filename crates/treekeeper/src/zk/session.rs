@@ -8,18 +8,19 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
-use zookeeper_client::{Acl, Acls, Client, CreateMode, Error, SessionState};
+use treekeeper_zookeeper::{
+    Acl, AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
+};
 
 use treekeeper_core::model::cluster::HostsPath;
-use treekeeper_core::model::{ZnodePath, printable};
+use treekeeper_core::model::{ZnodePath, from_hex, hex, printable};
 
 use super::acl::NewAcl;
-use super::connect_error::connecting;
-use super::dial::{Failed, connect, lacks_quorum, responsive};
-use super::error::{ZkError, about, is_interrupted};
-use super::options::{Credentials, SessionOptions};
-use super::servers::{refuse_plaintext, split};
+use super::dial::connect;
+use super::error::{ZkError, about};
+use super::options::SessionOptions;
 use crate::progress::{NOTE, Progress};
 
 /// An open session. Clones share it; it ends when the last of them is dropped.
@@ -37,17 +38,42 @@ pub struct Session {
     /// The ACL of `/`, once this operation has read it.
     pub(super) root_acl: Arc<OnceCell<Vec<Acl>>>,
     progress: Arc<Progress>,
-    chroot: String,
+}
+
+/// What resumes a session after its process was killed. It is a secret: whoever has it owns the session.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SessionKey {
+    id: i64,
+    /// In hexadecimal digits.
+    password: String,
+}
+
+/// What a session can find out about the existence of a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Presence {
+    Absent,
+    /// It exists, and its ACL hides even its stat: `exists` needs READ since ZooKeeper 3.8.4 and 3.9.2.
+    Unreadable,
+    Present(Stat),
+}
+
+impl Presence {
+    /// Returns the stat, if there is one to see.
+    pub(super) fn stat(self) -> Option<Stat> {
+        match self {
+            Presence::Present(stat) => Some(stat),
+            Presence::Absent | Presence::Unreadable => None,
+        }
+    }
 }
 
 const NO_QUORUM: &str = "the servers have no quorum: what one of them knows is read, and may be old";
 /// After this time the user hears what is waited for.
 const QUIET_MAX: Duration = Duration::from_millis(1_500);
-/// The pause between two attempts to connect.
-const CONNECT_PAUSE: Duration = Duration::from_millis(250);
-/// After this time, or this part of the time to connect, all servers are asked at once: the one that was picked may hang.
-const PATIENCE: Duration = Duration::from_millis(800);
-const PATIENCE_PART: u32 = 4;
+/// How long closing waits for the server.
+const CLOSE_MAX: Duration = Duration::from_secs(2);
+/// The pause before a request is repeated.
+const REPEAT_PAUSE: Duration = Duration::from_millis(20);
 
 impl Session {
     /// Opens a session, trying all servers until `connect_timeout` is over; says so if that takes long.
@@ -62,72 +88,29 @@ impl Session {
     }
 
     async fn open_quietly(options: &SessionOptions) -> Result<Session, ZkError> {
-        let (servers, chroot) = split(&options.connect)?;
-        if options.credentials.is_some() && options.tls.is_none() && !options.allow_plaintext {
-            refuse_plaintext(&servers)?;
+        let client = connect(options, None).await?;
+        if client.state() == State::ReadOnly {
+            tracing::warn!(target: NOTE, "{NO_QUORUM}");
         }
-        let mut address = format!("{}{chroot}", servers.join(","));
-        let deadline = Instant::now() + options.connect_timeout;
-        loop {
-            let remaining = deadline.saturating_duration_since(Instant::now());
-            let attempt = connecting(tokio::time::timeout(remaining, connect(options, &address)));
-            let others = async {
-                tokio::time::sleep(PATIENCE.min(options.connect_timeout / PATIENCE_PART)).await;
-                match responsive(options, &servers, &chroot).await {
-                    servers if servers.is_empty() => std::future::pending().await,
-                    servers => servers.join(","),
-                }
-            };
-            let (connected, error) = tokio::select! {
-                biased;
-                attempt = attempt => attempt,
-                // One server hangs, and others don't.
-                servers = others => {
-                    tracing::debug!("the server that was picked doesn't answer; continues with {servers}");
-                    address = format!("{servers}{chroot}");
-                    continue;
-                }
-            };
-            let reason = match connected {
-                Ok(Ok(client)) => {
-                    if client.state() == SessionState::ConnectedReadOnly {
-                        tracing::warn!(target: NOTE, "{NO_QUORUM}");
-                    }
-                    let session = Session::of(client, options, chroot);
-                    // Servers without SASL open an anonymous session instead.
-                    let asks_who = matches!(options.credentials, Some(Credentials::Sasl(..)));
-                    return match asks_who && !session.is_known().await? {
-                        true => Err(ZkError::Anonymous),
-                        false => Ok(session),
-                    };
-                }
-                Ok(Err(Failed::Configuration(reason))) => return Err(ZkError::Configuration(reason)),
-                Ok(Err(Failed::Client(Error::AuthFailed))) => return Err(ZkError::AuthFailed),
-                Ok(Err(Failed::Client(Error::NoHosts))) => "no server answers".to_owned(),
-                Ok(Err(Failed::Client(error))) => error.to_string(),
-                Err(_) => format!("no answer within {} s", options.connect_timeout.as_secs()),
-            };
-            let reason = match error {
-                Some(why) => format!("no server opens a session: {why}"),
-                None => reason,
-            };
-            // The next attempt would be shown the same certificate.
-            let is_lasting = servers.len() == 1 && reason.contains("InvalidCertificate");
-            if is_lasting || Instant::now() + CONNECT_PAUSE >= deadline {
-                if lacks_quorum(options, &servers).await {
-                    return Err(ZkError::NoQuorum(servers.join(",")));
-                }
-                return Err(ZkError::Unreachable {
-                    servers: servers.join(","),
-                    reason,
-                    tls: options.tls.is_some(),
-                });
-            }
-            tokio::time::sleep(CONNECT_PAUSE).await;
+        Ok(Session::of(client, options))
+    }
+
+    /// Resumes a session that no living process uses, with its ephemeral znodes; returns `None` if it has ended.
+    ///
+    /// # Errors
+    /// No server that answers, credentials that are refused.
+    pub async fn resume(options: &SessionOptions, key: &SessionKey) -> Result<Option<Session>, ZkError> {
+        let Some(password) = from_hex(key.password.as_bytes()) else {
+            return Ok(None);
+        };
+        let key = treekeeper_zookeeper::SessionKey { id: key.id, password };
+        match connect(options, Some(key)).await {
+            Err(ZkError::SessionLost(_)) => Ok(None),
+            connected => Ok(Some(Session::of(connected?, options))),
         }
     }
 
-    pub(super) fn of(client: Client, options: &SessionOptions, chroot: String) -> Session {
+    fn of(client: Client, options: &SessionOptions) -> Session {
         Session {
             client,
             request_timeout: options.request_timeout,
@@ -137,23 +120,35 @@ impl Session {
             is_authenticated: options.is_authenticated(),
             root_acl: Arc::default(),
             progress: Arc::default(),
-            chroot,
         }
     }
 
     /// Returns the session's id, which ZooKeeper prints as `0x100000abcd0001`.
     pub fn id(&self) -> i64 {
-        self.client.session_id().0
+        self.client.key().id
+    }
+
+    /// Returns what resumes this session after a crash of this process.
+    pub fn key(&self) -> SessionKey {
+        SessionKey {
+            id: self.id(),
+            password: hex(&self.client.key().password),
+        }
+    }
+
+    /// Waits until the connection was lost and is there again, or the session has ended.
+    pub async fn reconnected(&self) {
+        self.client.reconnected().await;
     }
 
     /// Returns the timeout that the servers granted.
     pub fn timeout(&self) -> Duration {
-        self.client.session_timeout()
+        self.client.timeout()
     }
 
     /// Returns whether the session is known to have ended.
     pub fn is_over(&self) -> bool {
-        self.client.state().is_terminated()
+        self.client.has_ended()
     }
 
     /// Begins an operation: its reads and writes are counted in `progress`, and what an earlier one knew of ACLs
@@ -170,35 +165,62 @@ impl Session {
 
     /// Returns how many bytes the chroot adds to every path.
     pub fn chroot_bytes(&self) -> usize {
-        self.chroot.len()
+        self.chroot().len()
     }
 
     /// Returns the chroot, empty if there is none.
     pub fn chroot(&self) -> &str {
-        &self.chroot
+        self.client.chroot()
     }
 
     /// Closes the session, so that its ephemeral nodes are removed at once.
     pub async fn close(self) {
-        let watcher = self.client.state_watcher();
-        drop(self.client);
-        let mut watcher = watcher;
-        // Dropping the client sends the close request; waiting for it to end keeps a short-lived process
-        // alive long enough.
-        let closed = async { while !watcher.changed().await.is_terminated() {} };
-        let _ = tokio::time::timeout(Duration::from_secs(2), closed).await;
+        let _ = tokio::time::timeout(CLOSE_MAX, self.client.close()).await;
+    }
+
+    /// Returns whether a znode exists, also one that may not be read.
+    pub(super) async fn presence(&self, path: &str) -> Result<Presence, ZkError> {
+        match self.repeat("reading", path, || self.client.exists(path)).await {
+            Ok(stat) => Ok(stat.map_or(Presence::Absent, Presence::Present)),
+            Err(ZkError::Denied { .. }) => Ok(Presence::Unreadable),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Watches a znode and everything below it until the watch is dropped; `listener` must not block.
+    pub(super) async fn watch_subtree(
+        &self,
+        path: &str,
+        listener: impl FnMut(WatchEvent) + Clone + Send + 'static,
+    ) -> Result<Watch, ZkError> {
+        let add = || {
+            self.client
+                .add_watch(path, AddWatchMode::PersistentRecursive, listener.clone())
+        };
+        match self.repeat("watching", path, add).await {
+            Err(ZkError::TooOld(_)) => Err(ZkError::NoPersistentWatches),
+            // The server fails with an exception, which it reports as a marshalling error.
+            Err(ZkError::Client {
+                source: Error::Server(ErrorCode::MarshallingError),
+                ..
+            }) => Err(ZkError::WatchManager),
+            added => added,
+        }
     }
 
     /// Creates a top-level or reserved node and returns whether it was absent; an existing one is left unchanged, so
     /// that the request can be retried.
     pub(super) async fn create_absent(&self, path: &str, data: &[u8]) -> Result<bool, ZkError> {
         self.repeat("creating", path, || async move {
-            let at = ZnodePath::parse(path).map_err(|error| Error::UnexpectedError(error.to_string()))?;
+            let at = ZnodePath::parse(path).map_err(|_| Error::Server(ErrorCode::BadArguments))?;
             let acls = self.new_acls([]).await?;
-            let options = CreateMode::Persistent.with_acls(Acls::new(acls.of(&at)));
-            match self.client.create(path, data, &options).await {
+            match self
+                .client
+                .create(path, data, acls.of(&at), CreateMode::Persistent)
+                .await
+            {
                 Ok(_) => Ok(true),
-                Err(Error::NodeExists) => Ok(false),
+                Err(Error::Server(ErrorCode::NodeExists)) => Ok(false),
                 Err(error) => Err(error),
             }
         })
@@ -221,13 +243,8 @@ impl Session {
             match self.once(action, path, deadline, request()).await? {
                 Ok(value) => return Ok(value),
                 // The client reconnects by itself; a request made meanwhile waits for that.
-                Err(error) if is_interrupted(&error) && !self.client.state().is_terminated() => {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                Err(Error::NoNode) => return Err(self.no_node(path)),
-                Err(error) if self.client.state().is_terminated() && is_interrupted(&error) => {
-                    return Err(ZkError::SessionLost(about(action, path)));
-                }
+                Err(error) if error.is_interrupted() => tokio::time::sleep(REPEAT_PAUSE).await,
+                Err(Error::Server(ErrorCode::NoNode)) => return Err(self.no_node(path)),
                 Err(error) => return Err(ZkError::of(action, path, &error)),
             }
         }
@@ -252,8 +269,8 @@ impl Session {
     }
 
     pub(super) fn no_node(&self, path: &str) -> ZkError {
-        if path == "/" && !self.chroot.is_empty() {
-            return ZkError::NoChroot(self.chroot.clone());
+        if path == "/" && !self.chroot().is_empty() {
+            return ZkError::NoChroot(self.chroot().to_owned());
         }
         ZkError::NoNode(path.to_owned())
     }

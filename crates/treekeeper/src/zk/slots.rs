@@ -4,15 +4,15 @@
 
 use std::time::Duration;
 
-use futures_util::future::select_all;
 use treekeeper_core::convergence::rollout::{self, Canary};
 use treekeeper_core::convergence::slot::{self, Held, Holder};
 use treekeeper_core::model::cluster::{Fleet, OWN_PATH, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
 use treekeeper_core::model::{ClusterVersion, ZnodePath};
 use treekeeper_core::operation::Scope;
-use zookeeper_client::{Acls, CreateMode, Error, OneshotWatcher};
+use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode};
 
 use super::host_property::{TRIES_MAX, busy};
+use super::node_watch::{NodeWatch, watch_node};
 use super::{ReadMethod, Session, ZkError, observe};
 
 /// How long a host waits if others take every slot that is freed.
@@ -37,23 +37,6 @@ pub enum Slots {
         /// One of them is free after this time, at the latest.
         at_most: Option<Duration>,
     },
-}
-
-/// Something that ends when a znode, or one of some, is written, created or deleted.
-pub struct NodeWatch(Vec<OneshotWatcher>);
-
-impl NodeWatch {
-    /// Waits for it.
-    pub async fn wait(self) {
-        let changes = self.0.into_iter().map(|watcher| Box::pin(watcher.changed()));
-        drop(select_all(changes).await);
-    }
-
-    /// Returns what ends when one of the two does.
-    pub fn or(mut self, other: NodeWatch) -> NodeWatch {
-        self.0.extend(other.0);
-        self
-    }
 }
 
 /// Returns the rollout of a version, if it has one.
@@ -87,8 +70,8 @@ pub async fn leave_rollout(session: &Session, host: &str) -> Result<bool, ZkErro
         };
         rollout.canaries.retain(|name| name != host);
         let data = rollout.to_bytes();
-        let write = async || match client.set_data(ROLLOUT_PATH, &data, Some(stat.version)).await {
-            Err(Error::BadVersion | Error::NoNode) => Ok(false),
+        let write = async || match client.set_data(ROLLOUT_PATH, &data, stat.version).await {
+            Err(Error::Server(ErrorCode::BadVersion | ErrorCode::NoNode)) => Ok(false),
             written => written.map(|_| true),
         };
         if session.repeat("writing", ROLLOUT_PATH, write).await? {
@@ -135,20 +118,13 @@ pub async fn watch_host(session: &Session, path: &ZnodePath) -> Result<NodeWatch
     Ok(watch_node(session, path.as_str()).await?.0)
 }
 
-/// Watches a znode, and returns whether it is there.
-pub(super) async fn watch_node(session: &Session, path: &str) -> Result<(NodeWatch, bool), ZkError> {
-    let watch = || session.client.check_and_watch_stat(path);
-    let (stat, watcher) = session.repeat("reading", path, watch).await?;
-    Ok((NodeWatch(vec![watcher]), stat.is_some()))
-}
-
 /// Writes a host's node, and returns when that was, in milliseconds since 1970 by the server's clock.
 ///
 /// # Errors
 /// NoNode if it is gone, a lost session.
 pub async fn write_host_at(session: &Session, path: &ZnodePath, data: &[u8]) -> Result<i64, ZkError> {
     let text = path.as_str();
-    let write = || session.client.set_data(text, data, None);
+    let write = || session.client.set_data(text, data, -1);
     Ok(session.repeat("writing", text, write).await?.mtime)
 }
 
@@ -163,7 +139,7 @@ pub async fn take_slot(
     now_ms: i64,
 ) -> Result<Slots, ZkError> {
     for _ in 0..TRIES_MAX {
-        let list = || session.client.list_children(SLOTS_PATH);
+        let list = || session.client.get_children(SLOTS_PATH);
         let names = match session.repeat("listing", SLOTS_PATH, list).await {
             Err(ZkError::NoNode(_)) => {
                 // Where only the original syncs, nothing of treekeeper's is there.
@@ -229,23 +205,28 @@ async fn write_slot(
     holder: &Holder,
 ) -> Result<Option<Slot>, ZkError> {
     let (client, data) = (&session.client, holder.to_bytes());
-    let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+    let open = Acl::open();
     let write = async || {
         let written = match version {
-            None => client.create(&path, &data, &options).await.map(|_| 0),
-            Some(_) => client
+            None => client
+                .create(&path, &data, &open, CreateMode::Persistent)
+                .await
+                .map(|_| 0),
+            Some(version) => client
                 .set_data(&path, &data, version)
                 .await
                 .map(|stat| stat.version),
         };
         match written {
             // The reply to an earlier try may have been lost: only this agent writes its host's name.
-            Err(Error::NodeExists | Error::BadVersion) => match client.get_data(&path).await {
-                Ok((found, stat)) if found == data => Ok(Some(stat.version)),
-                Ok(_) | Err(Error::NoNode) => Ok(None),
-                Err(error) => Err(error),
-            },
-            Err(Error::NoNode) => Ok(None),
+            Err(Error::Server(ErrorCode::NodeExists | ErrorCode::BadVersion)) => {
+                match client.get_data(&path).await {
+                    Ok((found, stat)) if found == data => Ok(Some(stat.version)),
+                    Ok(_) | Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
+                    Err(error) => Err(error),
+                }
+            }
+            Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
             written => written.map(Some),
         }
     };
@@ -259,8 +240,8 @@ async fn write_slot(
 /// A lost session.
 pub async fn free_slot(session: &Session, slot: Slot) -> Result<(), ZkError> {
     let path = slot.path.as_str();
-    let delete = async || match session.client.delete(path, Some(slot.version)).await {
-        Err(Error::NoNode | Error::BadVersion) => Ok(()),
+    let delete = async || match session.client.delete(path, slot.version).await {
+        Err(Error::Server(ErrorCode::NoNode | ErrorCode::BadVersion)) => Ok(()),
         deleted => deleted,
     };
     session.repeat("deleting", path, delete).await

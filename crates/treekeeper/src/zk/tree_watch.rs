@@ -1,20 +1,16 @@
 //! Persistent recursive watches on the subtrees of a session, whose reports can be had at once.
 //!
-//! The client hands a report over before the reply to any request that the server answered after it. So once a reply is
-//! here, [`TreeWatch::reports`] knows of everything that was written before it: nothing waits in a task.
+//! The client reports a change before the reply to any request that the server answered after it. So once a reply is
+//! here, [`TreeWatch::reports`] knows of everything that was written before it.
 
 use std::collections::BTreeSet;
-use std::future::Future;
 use std::mem;
-use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Wake, Waker};
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
 use treekeeper_core::model::{Subtrees, ZnodePath};
-use zookeeper_client::{AddWatchMode, EventType, PersistentWatcher};
+use treekeeper_zookeeper::{Watch, WatchEvent};
 
 use super::{Session, ZkError};
 
@@ -44,53 +40,26 @@ impl Reports {
 /// Watches that end with it.
 #[derive(Default)]
 pub struct TreeWatch {
+    /// The subtrees that were asked for.
+    roots: Subtrees,
     /// What the servers report.
     watched: Subtrees,
+    watches: Vec<Watch>,
     shared: Arc<Shared>,
-    /// Takes reports while nobody asks, so that they don't pile up in the client.
-    collecting: JoinSet<()>,
 }
 
 #[derive(Default)]
 struct Shared {
-    watches: Mutex<Watches>,
-    ready: Arc<Ready>,
+    heard: Mutex<Heard>,
     /// Fires at the first report since they were asked for.
     news: Notify,
 }
 
 #[derive(Default)]
-struct Watches {
-    /// Each with what it wakes; `None` once its session has ended.
-    watchers: Vec<Option<(PersistentWatcher, Waker)>>,
-    /// What was asked for.
+struct Heard {
+    /// The subtrees whose changes are reported.
     roots: Subtrees,
     reports: Reports,
-}
-
-/// The watchers that have something to report.
-#[derive(Default)]
-struct Ready {
-    places: Mutex<Vec<usize>>,
-    news: Notify,
-}
-
-/// Wakes one watcher.
-struct Woken {
-    ready: Arc<Ready>,
-    place: usize,
-}
-
-impl Wake for Woken {
-    fn wake(self: Arc<Self>) {
-        locked(&self.ready.places).push(self.place);
-        self.ready.news.notify_one();
-    }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No thread panics while holding one of these locks.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl TreeWatch {
@@ -99,7 +68,7 @@ impl TreeWatch {
     /// # Errors
     /// A server that has no such watches, a lost session.
     pub async fn add(&mut self, session: &Session, roots: &[ZnodePath]) -> Result<(), ZkError> {
-        let new = locked(&self.shared.watches).roots.lacking(roots);
+        let new = self.roots.lacking(roots);
         if new.is_empty() {
             return Ok(());
         }
@@ -107,37 +76,16 @@ impl TreeWatch {
             true => self.watched.lacking(&[ZnodePath::root()]),
             false => self.watched.lacking(&new),
         };
-        let (client, mode) = (&session.client, AddWatchMode::PersistentRecursive);
+        // A watch reports from the moment that it is set, while the others are still asked for.
+        self.shared.lock().roots.extend(new.clone());
         let watching = unwatched.iter().map(|path| {
-            let path = path.as_str();
-            session.repeat("watching", path, move || client.watch(path, mode))
-        });
-        let watching: Vec<_> = watching.collect();
-        let watchers = stream::iter(watching).buffer_unordered(WATCHING_AT_ONCE);
-        let watchers: Vec<PersistentWatcher> = watchers.try_collect().await?;
-        self.watched.extend(unwatched);
-        let mut watches = locked(&self.shared.watches);
-        watches.roots.extend(new);
-        for watcher in watchers {
-            let place = watches.watchers.len();
-            let woken = Arc::new(Woken {
-                ready: Arc::clone(&self.shared.ready),
-                place,
-            });
-            watches.watchers.push(Some((watcher, woken.clone().into())));
-            // It reports to whoever has looked at it once.
-            woken.wake();
-        }
-        drop(watches);
-        if self.collecting.is_empty() {
             let shared = Arc::clone(&self.shared);
-            self.collecting.spawn(async move {
-                loop {
-                    shared.ready.news.notified().await;
-                    shared.collect();
-                }
-            });
-        }
+            session.watch_subtree(path.as_str(), move |event| shared.hear(event))
+        });
+        let watches = stream::iter(watching.collect::<Vec<_>>()).buffer_unordered(WATCHING_AT_ONCE);
+        self.watches.extend(watches.try_collect::<Vec<_>>().await?);
+        self.watched.extend(unwatched);
+        self.roots.extend(new);
         Ok(())
     }
 
@@ -149,48 +97,30 @@ impl TreeWatch {
     /// Returns what was written since this was asked last: everything that the server knew of when it sent the last reply
     /// that is here.
     pub fn reports(&self) -> Reports {
-        self.shared.collect();
-        mem::take(&mut locked(&self.shared.watches).reports)
+        mem::take(&mut self.shared.lock().reports)
     }
 }
 
 impl Shared {
-    /// Takes from the client what has arrived.
-    fn collect(&self) {
-        let mut watches = locked(&self.watches);
-        // Another thread that took the places before has finished by now, since it held the lock.
-        let places = mem::take(&mut *locked(&self.ready.places));
-        let was_empty = watches.reports.is_empty();
-        for place in places {
-            watches.collect(place);
-        }
-        if was_empty && !watches.reports.is_empty() {
-            self.news.notify_one();
-        }
+    fn lock(&self) -> MutexGuard<'_, Heard> {
+        // No thread panics while holding the lock.
+        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl Watches {
-    fn collect(&mut self, place: usize) {
-        while let Some(Some((watcher, waker))) = self.watchers.get_mut(place) {
-            let Poll::Ready(event) = pin!(watcher.changed()).poll(&mut Context::from_waker(waker)) else {
-                return;
-            };
-            if event.event_type == EventType::Session {
-                self.reports.are_lost = true;
-                if event.session_state.is_terminated() {
-                    // It has nothing more to say.
-                    self.watchers[place] = None;
-                }
-                continue;
-            }
-            match ZnodePath::of_server(&event.path) {
-                Some(path) if !self.roots.covers(&path) => {}
-                Some(path) if self.reports.paths.len() < REPORTS_MAX => {
-                    self.reports.paths.insert(path);
-                }
-                _ => self.reports.are_lost = true,
-            }
+    fn hear(&self, event: WatchEvent) {
+        let Heard { roots, reports } = &mut *self.lock();
+        let was_empty = reports.is_empty();
+        let path = match event {
+            WatchEvent::Node(_, path) => ZnodePath::of_server(&path),
+            WatchEvent::Interrupted | WatchEvent::Restored | WatchEvent::Ended => None,
+        };
+        match path {
+            Some(path) if !roots.covers(&path) => {}
+            Some(path) if reports.paths.len() < REPORTS_MAX => drop(reports.paths.insert(path)),
+            _ => reports.are_lost = true,
+        }
+        if was_empty && !reports.is_empty() {
+            self.news.notify_one();
         }
     }
 }

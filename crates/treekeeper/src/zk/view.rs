@@ -6,6 +6,7 @@ use treekeeper_core::model::{SharedBytes, ZnodePath};
 
 use super::acl::entries;
 use super::answer::stat_of;
+use super::session::Presence;
 use super::{Session, ZkError};
 
 /// Children that are looked at together.
@@ -23,7 +24,8 @@ pub struct Znode {
 /// Some children of a znode, sorted by name.
 #[derive(Clone, Debug)]
 pub struct Children {
-    pub shown: Vec<(String, Stat)>,
+    /// Each with its stat, unless its ACL hides that.
+    pub shown: Vec<(String, Option<Stat>)>,
     /// How many there are.
     pub total: usize,
     /// Whether some come after those that are shown.
@@ -61,7 +63,7 @@ pub async fn children_after(
     after: &str,
     shown_max: usize,
 ) -> Result<Children, ZkError> {
-    let list = || session.client.list_children(path.as_str());
+    let list = || session.client.get_children(path.as_str());
     let mut names = session.repeat("listing", path.as_str(), list).await?;
     names.sort_unstable();
     let total = names.len();
@@ -70,9 +72,9 @@ pub async fn children_after(
     let has_more = first + shown.len() < total;
     let look = async |name: String| {
         let child = path.join(&name);
-        let look = || session.client.check_stat(child.as_str());
-        let stat = session.repeat("reading", child.as_str(), look).await?;
-        Ok::<_, ZkError>(stat.map(|stat| (name, stat_of(&stat))))
+        let presence = session.presence(child.as_str()).await?;
+        let stat = presence.stat().map(|stat| stat_of(&stat));
+        Ok::<_, ZkError>((presence != Presence::Absent).then_some((name, stat)))
     };
     let looks = shown.into_iter().map(look);
     // Those that went meanwhile are left out.

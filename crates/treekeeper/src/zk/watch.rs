@@ -7,13 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, watch};
-use tokio::task::JoinSet;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::pauses::PAUSES_PATH;
 use treekeeper_core::reconciler::election::LEADER_PATH;
 use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_PATH};
-use zookeeper_client::{AddWatchMode, EventType, PersistentWatcher, SessionState};
+use treekeeper_zookeeper::{EventKind, Watch, WatchEvent};
 
 use super::tree_watch::{Reports, TreeWatch};
 use super::{Session, ZkError};
@@ -60,7 +59,7 @@ pub struct Watching {
     roots: BTreeSet<ZnodePath>,
     trees: TreeWatch,
     shared: Arc<Shared>,
-    _listening: JoinSet<()>,
+    _watches: Vec<Watch>,
 }
 
 #[derive(Default)]
@@ -99,16 +98,12 @@ impl Watching {
         aborts: &watch::Sender<()>,
     ) -> Result<Watching, ZkError> {
         let shared = Arc::new(Shared::default());
-        let mut listening = JoinSet::new();
+        let mut watches = Vec::new();
         let own = ZnodePath::fixed(OWN_PATH);
         for (path, watched) in [(hosts, Watched::Hosts), (&own, Watched::Own(aborts.clone()))] {
-            let watch = || {
-                session
-                    .client
-                    .watch(path.as_str(), AddWatchMode::PersistentRecursive)
-            };
-            let watcher = session.repeat("watching", path.as_str(), watch).await?;
-            listening.spawn(listen(watcher, Arc::clone(&shared), watched));
+            let shared = Arc::clone(&shared);
+            let listener = move |event| listen(&event, &shared, &watched);
+            watches.push(session.watch_subtree(path.as_str(), listener).await?);
         }
         let mut trees = TreeWatch::default();
         trees
@@ -119,7 +114,7 @@ impl Watching {
             roots,
             trees,
             shared,
-            _listening: listening,
+            _watches: watches,
         })
     }
 
@@ -157,35 +152,26 @@ impl Watching {
 }
 
 /// What a watch is for.
+#[derive(Clone)]
 enum Watched {
     Hosts,
     /// Treekeeper's own znodes.
     Own(watch::Sender<()>),
 }
 
-/// Notes what a watch reports until its session ends.
-async fn listen(mut watcher: PersistentWatcher, shared: Arc<Shared>, watched: Watched) {
-    loop {
-        let event = watcher.changed().await;
-        match (event.event_type, event.session_state) {
-            (EventType::Session, SessionState::SyncConnected) => {
-                shared.note(|changes| changes.everything = true);
+/// Notes what a watch reports.
+fn listen(event: &WatchEvent, shared: &Shared, watched: &Watched) {
+    match (event, watched) {
+        (WatchEvent::Interrupted, _) => {}
+        (WatchEvent::Restored, _) => shared.note(|changes| changes.everything = true),
+        // Another session is needed, and with it another candidate.
+        (WatchEvent::Ended, _) => shared.note(|changes| (changes.called, changes.everything) = (true, true)),
+        (WatchEvent::Node(..), Watched::Hosts) => shared.note(|changes| changes.hosts = true),
+        (WatchEvent::Node(kind, path), Watched::Own(aborts)) => {
+            if *kind == EventKind::Created && is_abort(path) {
+                aborts.send_replace(());
             }
-            (EventType::Session, state) if state.is_terminated() => {
-                // Another session is needed, and with it another candidate.
-                shared.note(|changes| (changes.called, changes.everything) = (true, true));
-                return;
-            }
-            (EventType::Session, _) => {}
-            (kind, _) => match &watched {
-                Watched::Hosts => shared.note(|changes| changes.hosts = true),
-                Watched::Own(aborts) => {
-                    if kind == EventType::NodeCreated && is_abort(&event.path) {
-                        aborts.send_replace(());
-                    }
-                    shared.note(|changes| changes.called |= is_call(&event.path));
-                }
-            },
+            shared.note(|changes| changes.called |= is_call(path));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The fuzz targets in the gate: the same functions over the seed corpus, damaged copies of it, and random bytes.
 //!
 //! `scripts/fuzz` runs them for as long as desired. An input that it finds goes into `fuzz/corpus`, and is a
-//! test from then on.
+//! test from then on. The targets use `treekeeper_wire`, which is a dependency of the tests for them alone.
 
 #[path = "../../../../fuzz/src/hook.rs"]
 mod hook;
@@ -20,13 +20,14 @@ use proptest::test_runner::{Config, TestRunner};
 
 type Target = (&'static str, fn(&[u8]));
 
-const TARGETS: [Target; 7] = [
+const TARGETS: [Target; 8] = [
     ("tree_file", targets::tree_file),
     ("expression", targets::expression),
     ("codec", targets::codec),
     ("listing", listing::listing),
     ("hook", hook::hook),
     ("jute", targets::jute),
+    ("replies", targets::replies),
     ("plan", targets::plan),
 ];
 /// Cases of each kind for each target.

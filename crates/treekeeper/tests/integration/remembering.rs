@@ -18,7 +18,7 @@ use treekeeper_core::plan::Plan;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::wire::{ADD_WATCH, MULTI_READ};
-use zookeeper_client::{Acl, Acls, AuthId, CreateMode, Permission};
+use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
 use crate::support::in_process;
 use crate::support::other_client::wait;
@@ -131,11 +131,10 @@ fn a_host_that_may_not_be_read_is_not_missed() {
     let mut daemon = Daemon::new();
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
-    let acls = [Acl::new(Permission::ALL, AuthId::new("digest", "ada:none"))];
-    let options = CreateMode::Persistent.with_acls(Acls::new(&acls));
+    let acls = [Acl::new(Permissions::ALL, "digest", "ada:none")];
     // Newer servers tell nobody of a znode that they may not read.
     let client = daemon.scene.session.client();
-    wait(client.create("/hosts/secret", b"{}", &options)).unwrap();
+    wait(client.create("/hosts/secret", b"{}", &acls, CreateMode::Persistent)).unwrap();
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
@@ -149,8 +148,8 @@ fn a_host_that_may_no_longer_be_read_is_not_believed() {
     let converged = format!("{{\"version\":\"{commit}\"}}");
     daemon.scene.session.create("/hosts/web", converged.as_bytes());
     daemon.check("the host is known");
-    let acls = [Acl::new(Permission::WRITE, AuthId::anyone())];
-    wait(daemon.scene.session.client().set_acl("/hosts/web", &acls, None)).unwrap();
+    let acls = [Acl::anyone(Permissions::WRITE)];
+    wait(daemon.scene.session.client().set_acl("/hosts/web", &acls, -1)).unwrap();
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
@@ -161,10 +160,10 @@ fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
     let mut daemon = Daemon::new();
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
-    let all_but_read = Permission::CREATE | Permission::DELETE | Permission::WRITE | Permission::ADMIN;
-    let acls = [Acl::new(all_but_read, AuthId::anyone())];
+    let all_but_read = Permissions::CREATE | Permissions::DELETE | Permissions::WRITE | Permissions::ADMIN;
+    let acls = [Acl::anyone(all_but_read)];
     let client = daemon.scene.session.client();
-    wait(client.set_acl("/treekeeper", &acls, None)).unwrap();
+    wait(client.set_acl("/treekeeper", &acls, -1)).unwrap();
     // Everything is read again, under watches that were allowed before.
     daemon.link.rescan(Duration::ZERO);
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);

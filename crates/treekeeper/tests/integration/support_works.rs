@@ -5,14 +5,15 @@
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;
 use std::path::Path;
+use std::time::Duration;
 
 use treekeeper_testkit::waiting;
 
-use crate::support::keys::{ClientCertificate, Keys, start_with_sasl, start_with_tls};
+use crate::support::keys::{ClientCertificate, Keys, start_with_sasl, start_with_tls, with_tls};
 use crate::support::locks::{KazooHolder, OtherClientLock, Style};
-use crate::support::other_client::{OtherClient, wait};
+use crate::support::other_client::{OtherClient, wait, with_sasl};
 use crate::support::server::{Kind, ONLY_ON_ZOOKEEPER, Server, left_to_zookeeper};
-use zookeeper_client::{Client, SaslOptions, TlsOptions};
+use treekeeper_zookeeper::{Client, ConnectError, End, Options};
 
 #[test]
 fn chroots_are_apart() {
@@ -57,7 +58,7 @@ fn a_run_names_its_server_right_or_fails() {
 /// The number is repeated here: a longer list is a decision.
 #[test]
 fn what_is_left_to_apache_zookeeper_is_known() {
-    assert_eq!(ONLY_ON_ZOOKEEPER.len(), 12);
+    assert_eq!(ONLY_ON_ZOOKEEPER.len(), 17);
     let question = "    if left_to_zookeeper(\"";
     let mut asked: BTreeMap<String, usize> = BTreeMap::new();
     for text in sources(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests"))) {
@@ -96,15 +97,7 @@ fn a_tls_server_takes_a_client_that_trusts_its_ca() {
     }
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
-    let authority = std::fs::read_to_string(keys.ca_file()).unwrap();
-    let options = TlsOptions::new().with_pem_ca(&authority).unwrap();
-    let client = wait(
-        Client::connector()
-            .with_tls(options)
-            .secure_connect(&zookeeper.secure_address()),
-    )
-    .unwrap();
-    OtherClient::from_client(client).create("/over-tls", b"{}");
+    OtherClient::with(with_tls(&zookeeper, &keys, ClientCertificate::NotAsked)).create("/over-tls", b"{}");
     assert!(OtherClient::connect(&zookeeper.address()).exists("/over-tls"));
 }
 
@@ -114,18 +107,12 @@ fn a_sasl_server_knows_its_user() {
         return;
     }
     let (zookeeper, _jaas) = start_with_sasl("keeper", "secret-word");
-    let options = SaslOptions::digest_md5("keeper", "secret-word");
-    let client = wait(
-        Client::connector()
-            .with_sasl(options)
-            .connect(&zookeeper.address()),
-    )
-    .unwrap();
-    let users = wait(client.list_auth_users()).unwrap();
+    let session = OtherClient::with(with_sasl(&zookeeper.address(), "keeper", "secret-word"));
+    let users = wait(session.client().who_am_i()).unwrap();
     assert!(
         users
             .iter()
-            .any(|user| user.scheme() == "sasl" && user.user() == "keeper"),
+            .any(|user| user.scheme == "sasl" && user.id == "keeper"),
         "{users:?}"
     );
 }
@@ -137,24 +124,12 @@ fn a_tls_server_asks_for_a_certificate_when_asked_to() {
     }
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::Required);
-    let read = |file: std::path::PathBuf| std::fs::read_to_string(file).unwrap();
-    let connect = |options| {
-        wait(
-            Client::connector()
-                .with_tls(options)
-                .with_fail_eagerly()
-                .secure_connect(&zookeeper.secure_address()),
-        )
+    OtherClient::with(with_tls(&zookeeper, &keys, ClientCertificate::Required));
+    let bare = Options {
+        connect_timeout: Duration::from_secs(2),
+        ..with_tls(&zookeeper, &keys, ClientCertificate::NotAsked)
     };
-    let authority = read(keys.ca_file());
-    let (certificate, key) = keys.client_files();
-    let bare = TlsOptions::new().with_pem_ca(&authority).unwrap();
-    let known = bare
-        .clone()
-        .with_pem_identity(&read(certificate), &read(key))
-        .unwrap();
-    assert!(connect(known).is_ok());
-    assert!(connect(bare).is_err());
+    assert!(wait(Client::connect(bare)).is_err());
 }
 
 #[test]
@@ -163,14 +138,12 @@ fn a_sasl_server_refuses_a_wrong_password() {
         return;
     }
     let (zookeeper, _jaas) = start_with_sasl("keeper", "secret-word");
-    let options = SaslOptions::digest_md5("keeper", "another-word");
-    let connected = wait(
-        Client::connector()
-            .with_sasl(options)
-            .with_fail_eagerly()
-            .connect(&zookeeper.address()),
-    );
-    assert!(connected.is_err());
+    let connected = wait(Client::connect(with_sasl(
+        &zookeeper.address(),
+        "keeper",
+        "another-word",
+    )));
+    assert!(matches!(connected, Err(ConnectError::Ended(End::AuthFailed))));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use treekeeper_testkit::launcher::{ZooKeeper, program};
-use zookeeper_client::{Client, TlsOptions};
+use treekeeper_zookeeper::{Client, Options, Tls};
 
 use super::other_client::wait;
 
@@ -29,7 +29,7 @@ impl Keys {
         Keys::make_for("DNS:localhost,IP:127.0.0.1")
     }
 
-    /// Generates everything; the certificates are for these names, in openssl's syntax.
+    /// Generates everything; the certificates are for these names, in openssl's syntax, or have only a CN.
     pub fn make_for(names: &str) -> Keys {
         let directory = tempfile::Builder::new()
             .prefix("treekeeper-keys-")
@@ -82,7 +82,10 @@ impl Keys {
         );
         fs::write(
             self.path().join("extensions"),
-            format!("subjectAltName={names}\n"),
+            match names {
+                "" => "subjectKeyIdentifier=hash\n".to_owned(),
+                names => format!("subjectAltName={names}\n"),
+            },
         )
         .expect("the temporary directory can be written to");
         self.openssl(&[
@@ -176,32 +179,37 @@ pub fn start_with_tls(keys: &Keys, client: ClientCertificate) -> ZooKeeper {
         format!("ssl.clientAuth={authentication}"),
     ];
     let zookeeper = ZooKeeper::start_with(&lines, &[]);
-    shake_hands(&zookeeper, keys);
+    // The first handshake makes the server load what it needs, which can take longer than a test's timeout.
+    let _ = wait(Client::connect(with_tls(
+        &zookeeper,
+        keys,
+        ClientCertificate::Required,
+    )));
     zookeeper
 }
 
-/// Makes the first handshake and ignores its outcome: it makes the server load what it needs, which can take
-/// longer than a test's connection timeout.
-fn shake_hands(zookeeper: &ZooKeeper, keys: &Keys) {
+/// Returns the options of a session over TLS, with or without the client's certificate.
+pub fn with_tls(zookeeper: &ZooKeeper, keys: &Keys, client: ClientCertificate) -> Options {
     let read = |file: PathBuf| fs::read_to_string(file).expect("the temporary directory can be read");
     let (certificate, key) = keys.client_files();
-    let options = TlsOptions::new()
-        .with_pem_ca(&read(keys.ca_file()))
-        .and_then(|options| options.with_pem_identity(&read(certificate), &read(key)))
-        .expect("openssl makes good keys");
-    let address = zookeeper.secure_address();
-    let connected = Client::connector()
-        .with_tls(options)
-        .with_connection_timeout(HANDSHAKE_TIME_MAX)
-        .with_fail_eagerly()
-        .secure_connect(&address);
-    let _ = wait(async { tokio::time::timeout(HANDSHAKE_TIME_MAX, connected).await });
+    let (certificate, key) = (read(certificate), read(key));
+    let identity = matches!(client, ClientCertificate::Required).then_some((&*certificate, &*key));
+    Options {
+        tls: Some(Tls::new(&read(keys.ca_file()), identity).expect("openssl makes good keys")),
+        connect_timeout: HANDSHAKE_TIME_MAX,
+        ..Options::new(&zookeeper.secure_address())
+    }
 }
 
 /// Starts a server that knows one user of SASL DIGEST-MD5.
 ///
 /// The returned directory holds the JAAS file and must live as long as the server.
 pub fn start_with_sasl(user: &str, password: &str) -> (ZooKeeper, TempDir) {
+    start_with_sasl_and(user, password, &[])
+}
+
+/// Starts the same server with more JVM properties.
+pub fn start_with_sasl_and(user: &str, password: &str, more: &[&str]) -> (ZooKeeper, TempDir) {
     let directory = tempfile::Builder::new()
         .prefix("treekeeper-jaas-")
         .tempdir()
@@ -212,6 +220,7 @@ pub fn start_with_sasl(user: &str, password: &str) -> (ZooKeeper, TempDir) {
     );
     fs::write(&file, text).expect("the temporary directory can be written to");
     let lines = ["authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider".to_owned()];
-    let properties = [format!("-Djava.security.auth.login.config={}", file.display())];
+    let mut properties = vec![format!("-Djava.security.auth.login.config={}", file.display())];
+    properties.extend(more.iter().map(|property| (*property).to_owned()));
     (ZooKeeper::start_with(&lines, &properties), directory)
 }

@@ -1,18 +1,15 @@
-//! A ZooKeeper client that is not treekeeper: it prepares trees, edits them, holds locks and reads the
-//! result.
+//! A session beside the program under test: it prepares trees, edits them, holds locks and reads the result.
 //!
-//! It is a plain use of the crate zookeeper-client, in blocking form; every failure panics.
+//! It is treekeeper's own client library in blocking form, and every failure panics. The checks that must not share
+//! code with the product use the test kit's client.
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::OnceLock;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::Runtime;
-use zookeeper_client::{Acls, Client, CreateMode, Error, Stat};
-
-/// Long enough for a machine that six builds share: another client's session must not expire by accident.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(20);
+use treekeeper_zookeeper::sasl::DigestMd5;
+use treekeeper_zookeeper::{Acl, Client, CreateMode, Error, ErrorCode, Options, Stat};
 
 /// A live session of another client.
 pub struct OtherClient {
@@ -31,19 +28,16 @@ pub struct DumpedNode {
 impl OtherClient {
     /// Opens a session on `HOST:PORT[/chroot]`.
     pub fn connect(connect: &str) -> OtherClient {
-        let client = wait(
-            Client::connector()
-                .with_session_timeout(SESSION_TIMEOUT)
-                .connect(connect),
-        );
-        OtherClient {
-            client: client.unwrap_or_else(|error| panic!("can't connect to {connect}: {error}")),
-        }
+        OtherClient::with(Options::new(connect))
     }
 
-    /// Takes a client that was connected in a special way (TLS, SASL).
-    pub fn from_client(client: Client) -> OtherClient {
-        OtherClient { client }
+    /// Opens a session with credentials or TLS.
+    pub fn with(options: Options) -> OtherClient {
+        let servers = options.servers.join(",");
+        let client = wait(Client::connect(options));
+        OtherClient {
+            client: client.unwrap_or_else(|error| panic!("can't connect to {servers}: {error}")),
+        }
     }
 
     /// Returns the client, for requests that have no method here.
@@ -53,7 +47,7 @@ impl OtherClient {
 
     /// Returns the id of this session as in `ephemeralOwner`.
     pub fn session_id(&self) -> i64 {
-        self.client.session_id().0
+        self.client.key().id
     }
 
     /// Creates a persistent node with the open ACL.
@@ -64,7 +58,7 @@ impl OtherClient {
     /// Creates a persistent node unless it is there.
     pub fn create_if_absent(&self, path: &str, data: &[u8]) {
         match self.try_create(path, data, CreateMode::Persistent) {
-            Ok(_) | Err(Error::NodeExists) => {}
+            Ok(_) | Err(Error::Server(ErrorCode::NodeExists)) => {}
             Err(error) => panic!("can't create {path}: {error}"),
         }
     }
@@ -81,13 +75,12 @@ impl OtherClient {
 
     /// Replaces a node's data, whatever its version.
     pub fn set(&self, path: &str, data: &[u8]) -> Stat {
-        wait(self.client.set_data(path, data, None))
-            .unwrap_or_else(|error| panic!("can't set {path}: {error}"))
+        wait(self.client.set_data(path, data, -1)).unwrap_or_else(|error| panic!("can't set {path}: {error}"))
     }
 
     /// Deletes a node without children, whatever its version.
     pub fn delete(&self, path: &str) {
-        wait(self.client.delete(path, None)).unwrap_or_else(|error| panic!("can't delete {path}: {error}"));
+        wait(self.client.delete(path, -1)).unwrap_or_else(|error| panic!("can't delete {path}: {error}"));
     }
 
     /// Deletes a node and everything below it; the root is only emptied.
@@ -120,7 +113,7 @@ impl OtherClient {
     pub fn try_get(&self, path: &str) -> Option<(Vec<u8>, Stat)> {
         match wait(self.client.get_data(path)) {
             Ok(found) => Some(found),
-            Err(Error::NoNode) => None,
+            Err(Error::Server(ErrorCode::NoNode)) => None,
             Err(error) => panic!("can't read {path}: {error}"),
         }
     }
@@ -132,8 +125,8 @@ impl OtherClient {
 
     /// Returns the names of a node's children, sorted.
     pub fn children(&self, path: &str) -> Vec<String> {
-        let mut names = wait(self.client.list_children(path))
-            .unwrap_or_else(|error| panic!("can't list {path}: {error}"));
+        let mut names =
+            wait(self.client.get_children(path)).unwrap_or_else(|error| panic!("can't list {path}: {error}"));
         names.sort();
         names
     }
@@ -181,19 +174,24 @@ impl OtherClient {
 
     /// Creates a node and returns its complete path.
     pub fn try_create(&self, path: &str, data: &[u8], mode: CreateMode) -> Result<String, Error> {
-        let sequential = matches!(
-            mode,
-            CreateMode::EphemeralSequential | CreateMode::PersistentSequential
-        );
-        let (_, sequence) = wait(
-            self.client
-                .create(path, data, &mode.with_acls(Acls::anyone_all())),
-        )?;
-        Ok(if sequential {
-            format!("{path}{sequence}")
-        } else {
-            path.to_owned()
-        })
+        Ok(wait(self.client.create(path, data, &Acl::open(), mode))?.path)
+    }
+}
+
+/// Returns the options of a session with `user:password` of the digest scheme.
+pub fn with_digest(connect: &str, pair: &str) -> Options {
+    Options {
+        digest: Some(pair.to_owned()),
+        ..Options::new(connect)
+    }
+}
+
+/// Returns the options of a session that logs in by SASL DIGEST-MD5.
+pub fn with_sasl(connect: &str, user: &str, password: &str) -> Options {
+    let (user, password) = (user.to_owned(), password.to_owned());
+    Options {
+        sasl: Some(Arc::new(DigestMd5 { user, password })),
+        ..Options::new(connect)
     }
 }
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::repository::Repository;
 use treekeeper_testkit::waiting::wait;
-use zookeeper_client::Stat;
+use treekeeper_zookeeper::Stat;
 
 use super::other_client::{OtherClient, join};
 use super::server::Server;

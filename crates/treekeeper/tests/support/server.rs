@@ -11,7 +11,18 @@ const SASL: &str = "memkeeper knows no SASL";
 /// The tests that run on Apache ZooKeeper alone, and why.
 ///
 /// `support_works` checks that each of them calls [`left_to_zookeeper`] first, and no other test does.
-pub const ONLY_ON_ZOOKEEPER: [(&str, &str); 12] = [
+pub const ONLY_ON_ZOOKEEPER: [(&str, &str); 17] = [
+    ("a_certificate_with_only_a_cn_is_explained", TLS),
+    ("a_server_that_admits_failed_logins_gets_no_anonymous_sync", SASL),
+    ("a_server_that_requires_authentication_is_named", SASL),
+    (
+        "local_sessions_without_upgrading_are_named",
+        "memkeeper has no local sessions",
+    ),
+    (
+        "without_persistent_watches_the_daemon_warns_and_rescans",
+        "memkeeper has one watch manager",
+    ),
     ("a_client_certificate", TLS),
     ("a_denial_that_no_one_foresaw_leaves_a_marked_tree", SASL),
     (

@@ -8,10 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::scan::{Source, UsePath, paths_after, production_sources, report};
 
-const CRATES: [&str; 6] = [
+const CRATES: [&str; 8] = [
     "treekeeper-core",
     "treekeeper",
     "memkeeper",
+    "treekeeper-wire",
+    "treekeeper-zookeeper",
     "treekeeper-sim",
     "treekeeper-torture",
     "treekeeper-testkit",

@@ -32,6 +32,21 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
         ],
     ),
     (
+        "treekeeper-zookeeper",
+        &[
+            ("sasl", 0),
+            ("error", 1),
+            ("tls", 2),
+            ("options", 3),
+            ("session", 4),
+            ("driver", 5),
+            ("watch", 6),
+            ("client", 7),
+            ("multi", 8),
+            ("lib", 9),
+        ],
+    ),
+    (
         "memkeeper",
         &[("database", 0), ("wire", 1), ("server", 2), ("lib", 9)],
     ),

@@ -12,7 +12,7 @@ const LONGER: &[(&str, &str)] = &[];
 
 /// What the pure crate must not name, since each would let in side effects.
 const IMPURE: &[&str] = &["fs", "env", "net", "thread", "process", "os"];
-const IMPURE_NAMES: &[&str] = &["tokio", "SystemTime", "Instant", "zookeeper_client"];
+const IMPURE_NAMES: &[&str] = &["tokio", "SystemTime", "Instant", "treekeeper_zookeeper"];
 
 /// Where codes are defined.
 const HOME_OF_CODES: &str = "crates/treekeeper-core/src/code.rs";

@@ -222,7 +222,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
     let is_taken = |queue: &Queue| Queue::of(ours).contains(queue);
     let by_hand: Vec<String> = contenders
         .iter()
-        .filter(|contender| contender.session.is_none())
+        .filter(|contender| contender.session.is_none() && !contender.is_hidden)
         .map(|contender| treekeeper_core::model::printable(&contender.path).into_owned())
         .collect();
     if !by_hand.is_empty() {
@@ -338,6 +338,7 @@ mod tests {
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other is seen");
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock is there: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
         let contender = |session, data: &str| Contender {
+            is_hidden: false,
             queue: Queue::Zktools,
             path: "/ZktoolsLocks/,hosts/x".to_owned(),
             data: data.to_owned(),

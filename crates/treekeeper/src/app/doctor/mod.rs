@@ -158,8 +158,12 @@ async fn look(
     findings.push(verdict::round_trip(zk::round_trip(session).await?));
     findings.push(verdict::features(
         zk::reads_many_at_once(session).await?,
-        zk::watches_last(session).await?,
+        zk::persistent_watches(session).await?,
     ));
+    match zk::takes_ephemerals(session).await {
+        Err(error @ ZkError::LocalSessions) => findings.push(finding_of("ephemerals", &error.into())),
+        other => other?,
+    }
     let mut cluster = zk::read_cluster(session, Depth::Versions).await?;
     if let Some(memory) = &subject.memory {
         memory.compare(&mut cluster);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use treekeeper_core::report::findings::Finding;
 
-use crate::zk::{ServerAnswer, ZkError};
+use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 
 /// The first git that knows every option in use (`fetch --no-write-fetch-head`).
 const GIT_MIN: (u32, u32) = (2, 29);
@@ -141,10 +141,20 @@ pub fn round_trip(median: Duration) -> Finding {
 }
 
 /// Checks which features the servers support.
-pub fn features(multi_read: bool, lasting_watches: bool) -> Finding {
+pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
+    if watches == PersistentWatches::RefusedByManager {
+        return Finding::warning(
+            "features",
+            format!(
+                "{}: `serve` finds drift only at each rescan",
+                ZkError::WatchManager
+            ),
+            "remove zookeeper.watchManagerName from the options of every server",
+        );
+    }
     let absent: Vec<&str> = [
         (multi_read, "many reads in one request"),
-        (lasting_watches, "watches that last"),
+        (watches == PersistentWatches::Supported, "watches that last"),
     ]
     .iter()
     .filter(|(has, _)| !has)
@@ -259,8 +269,8 @@ mod tests {
         insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, 20 s were asked | raise maxSessionTimeout (or tickTime) in zoo.cfg: a machine that pauses longer loses its lock");
         insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
         insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a sync in batches waits for hundreds of them | run treekeeper closer to the servers, and check their load");
-        insta::assert_snapshot!(line(features(true, true)), @"Ok: many reads in one request, watches that last");
-        insta::assert_snapshot!(line(features(false, false)), @"Warning: the server does not know many reads in one request and watches that last: reading takes longer | upgrade ZooKeeper: 3.6 and newer know both");
+        insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: many reads in one request, watches that last");
+        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not know many reads in one request and watches that last: reading takes longer | upgrade ZooKeeper: 3.6 and newer know both");
         insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops a request of 524288 bytes, which a transaction may have | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
         insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
         insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's is at least 60 s behind the servers' | set both by NTP: no decision depends on it, but the times in status and history are wrong");

@@ -129,7 +129,8 @@ fn tone(state: Condition) -> &'static str {
         | Condition::Paused
         | Condition::Blocked
         | Condition::Stalled
-        | Condition::Drifted => BAD,
+        | Condition::Drifted
+        | Condition::Unknown => BAD,
     }
 }
 

@@ -191,11 +191,13 @@ impl Child {
     fn new(parent: &ZnodePath, child: &ChildReport, drifted: &[ZnodePath]) -> Child {
         let path = parent.join(&child.name);
         let has_drifted = drifted.iter().any(|drifted| drifted.is_within(&path));
+        let mut marks = marks([child.managed, child.ephemeral, child.protected, has_drifted]);
+        marks.extend(child.unread.then_some("unreadable"));
         Child {
             name: child.name.clone(),
             address: address("/tree", &[("path", path.as_str())]),
             children: child.children,
-            marks: marks([child.managed, child.ephemeral, child.protected, has_drifted]),
+            marks,
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
-use zookeeper_client::{Acl, AuthId, Client, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
-use crate::support::other_client::wait;
+use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::proxy::Proxy;
 use crate::support::server::left_to_zookeeper;
 
@@ -30,16 +30,16 @@ fn waiting() -> Scene {
 }
 
 fn set_acl(scene: &Scene, path: &str, acls: &[Acl]) {
-    wait(scene.session.client().set_acl(path, acls, None)).expect("the ACL can be set");
+    wait(scene.session.client().set_acl(path, acls, -1)).expect("the ACL can be set");
 }
 
-fn world(permission: Permission) -> Acl {
-    Acl::new(permission, AuthId::anyone())
+fn world(permission: Permissions) -> Acl {
+    Acl::anyone(permission)
 }
 
 /// Returns everyone's right to read and to change the ACL back.
 fn looking() -> Acl {
-    world(Permission::READ | Permission::ADMIN)
+    world(Permissions::READ | Permissions::ADMIN)
 }
 
 /// Refuses the waiting commit as one transaction and in batches, and returns the output, which is the same.
@@ -63,7 +63,7 @@ fn a_znode_that_may_not_be_written() {
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
-    set_acl(&scene, "/a/e", &[world(Permission::ALL)]);
+    set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
@@ -109,7 +109,7 @@ fn every_denial_is_reported() {
 #[test]
 fn an_identity_of_another_machine_or_user_is_not_ours() {
     let scene = waiting();
-    let elsewhere = |scheme: &str, id: &str| [looking(), Acl::new(Permission::ALL, AuthId::new(scheme, id))];
+    let elsewhere = |scheme: &str, id: &str| [looking(), Acl::new(Permissions::ALL, scheme, id)];
     set_acl(&scene, "/a/c", &elsewhere("ip", "10.1.2.3"));
     set_acl(&scene, "/a/e", &elsewhere("ip", "10.0.0.0/8"));
     set_acl(
@@ -132,7 +132,7 @@ fn an_identity_of_another_machine_or_user_is_not_ours() {
 #[test]
 fn a_znode_that_may_not_be_read() {
     let scene = waiting();
-    set_acl(&scene, "/a/e", &[world(Permission::ADMIN)]);
+    set_acl(&scene, "/a/e", &[world(Permissions::ADMIN)]);
     let before = scene.session.children("/a");
     let said = |arguments: &[&str]| {
         let output = scene.treekeeper.run(arguments).expect(1);
@@ -155,7 +155,7 @@ fn a_znode_that_may_not_be_read() {
     error[TK1104]: the tree is not complete: 1 znode may not be read
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
-    set_acl(&scene, "/a/e", &[world(Permission::ALL)]);
+    set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
     assert_eq!(scene.session.children("/a"), before);
     assert_eq!(scene.session.text("/a/b"), r#"{"n":1}"#);
 }
@@ -281,7 +281,7 @@ fn few_of_many_that_may_not_be_written() {
         "{said}"
     );
     for path in ["/a/n233", "/a/n432", "/a"] {
-        set_acl(&scene, path, &[world(Permission::ALL)]);
+        set_acl(&scene, path, &[world(Permissions::ALL)]);
     }
     let asked = proxy.frames(GET_ACL);
     sync().expect(0);
@@ -295,29 +295,33 @@ fn few_of_many_that_may_not_be_written() {
     assert!(!scene.session.exists("/a/n650"));
 }
 
-/// Returns a znode's ACL as `scheme:id:PERMISSIONS`, read as `keeper`.
+/// Returns a znode's ACL as `scheme:id:BITS`, read as `keeper`.
 fn acl(scene: &Scene, path: &str) -> Vec<String> {
-    let connector = Client::connector().with_auth("digest", b"keeper:word");
-    let client = wait(connector.connect(&scene.connect)).expect("the server answers");
-    let (acls, _) = wait(client.get_acl(path)).expect("the ACL can be read");
-    let text = |acl: &Acl| format!("{}:{}:{}", acl.scheme(), acl.id(), acl.permission());
+    let session = OtherClient::with(with_digest(&scene.connect, "keeper:word"));
+    let (acls, _) = wait(session.client().get_acl(path)).expect("the ACL can be read");
+    let text = |acl: &Acl| {
+        format!(
+            "{}:{}:{}",
+            acl.identity.scheme, acl.identity.id, acl.permissions.0
+        )
+    };
     acls.iter().map(text).collect()
 }
 
 #[test]
 fn new_znodes_take_the_acl_of_their_parent() {
     let scene = Scene::synced(&[("a.zk", "/a\n  /b\n/o\n")]);
-    let network = Acl::new(Permission::ALL, AuthId::new("ip", "127.0.0.0/8"));
-    set_acl(&scene, "/a/b", &[world(Permission::READ), network]);
+    let network = Acl::new(Permissions::ALL, "ip", "127.0.0.0/8");
+    set_acl(&scene, "/a/b", &[world(Permissions::READ), network]);
     let secret = scene.treekeeper.file("digest", "keeper:word\n");
     scene.configure(&format!("[auth]\ndigest = {{ file = '{}' }}\n", secret.display()));
     scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n      /d\n  /e\n/o\n/p\n")]);
     scene.treekeeper.run(&["sync"]).expect(0);
-    let closed = ["world:anyone:READ", "ip:127.0.0.0/8:ALL"];
+    let closed = ["world:anyone:1", "ip:127.0.0.0/8:31"];
     assert_eq!(acl(&scene, "/a/b/c"), closed);
     assert_eq!(acl(&scene, "/a/b/c/d"), closed);
     for path in ["/a/e", "/p", "/treekeeper/history/0000000002"] {
-        assert_eq!(acl(&scene, path), ["world:anyone:ALL"], "{path}");
+        assert_eq!(acl(&scene, path), ["world:anyone:31"], "{path}");
     }
 }
 
@@ -341,11 +345,11 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
         "{a:?}"
     );
     // Agents create their znodes there, each with an identity of its own.
-    assert_eq!(hosts, ["world:anyone:ALL"]);
+    assert_eq!(hosts, ["world:anyone:31"]);
     configured("['world:anyone:r', 'auth::cdrwa']");
     scene.commit("second", &[("a.zk", "/a\n  /b\n")]);
     scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    assert_eq!(acl(&scene, "/a/b"), ["world:anyone:READ", a[0].as_str()]);
+    assert_eq!(acl(&scene, "/a/b"), ["world:anyone:1", a[0].as_str()]);
     let refusal = |acl: &str| {
         configured(acl);
         let said = scene.treekeeper.run(&["status"]).expect(1).stderr;
@@ -410,8 +414,8 @@ fn entries_that_may_not_be_read() {
     }
     scene.session.create("/hosts/web-1", b"{}");
     let closed = [
-        Acl::new(Permission::READ, AuthId::new("ip", "10.9.8.7")),
-        world(Permission::ADMIN),
+        Acl::new(Permissions::READ, "ip", "10.9.8.7"),
+        world(Permissions::ADMIN),
     ];
     for path in [
         "/treekeeper/history/0000000002",
@@ -429,7 +433,7 @@ fn entries_that_may_not_be_read() {
     denied    /hosts/web-1 may not be read
     ");
     for path in ["/treekeeper/roots", "/hosts/web-1"] {
-        set_acl(&scene, path, &[world(Permission::ALL)]);
+        set_acl(&scene, path, &[world(Permissions::ALL)]);
     }
     let back = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).stderr;
     let warnings = back.lines().filter(|line| line.starts_with("warning"));
@@ -441,7 +445,7 @@ fn entries_that_may_not_be_read() {
 fn a_snapshot_has_what_may_not_be_read_as_unread() {
     let scene = Scene::synced(&[("a.zk", "/a\n  /b\n")]);
     scene.session.create("/a/private", b"x");
-    set_acl(&scene, "/a/private", &[world(Permission::ADMIN)]);
+    set_acl(&scene, "/a/private", &[world(Permissions::ADMIN)]);
     scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n")]);
     let file = scene.treekeeper.home().join("live.json");
     let file = file.to_str().expect("UTF-8");

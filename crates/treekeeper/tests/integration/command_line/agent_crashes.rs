@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
-use zookeeper_client::{Client, Error, SessionId, SessionInfo};
+use treekeeper_zookeeper::{Client, ConnectError, End, Options, SessionKey};
 
 use super::machine::{configured, home, host, machine, text};
 use super::scene::Scene;
@@ -106,14 +106,19 @@ pub fn expire(scene: &Scene, web: &Treekeeper) {
     let digits = kept["key"]["password"].as_str().unwrap().as_bytes().chunks(2);
     let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
     let password: Vec<u8> = digits.map(byte).collect();
-    let id = SessionId(kept["key"]["id"].as_i64().unwrap());
+    let id = kept["key"]["id"].as_i64().unwrap();
     // A client that is dropped closes the session, unless the agent has connected again and taken it back: it is over
     // once the server says so.
     wait("the session to be closed", || {
-        let info = SessionInfo::from_parts(id, password.clone());
-        let connector = Client::connector().with_session(info);
-        let connected = other_client::wait(connector.connect(&scene.connect));
-        matches!(connected, Err(Error::SessionExpired))
+        let password = password.clone();
+        let options = Options {
+            resume: Some(SessionKey { id, password }),
+            ..Options::new(&scene.connect)
+        };
+        matches!(
+            other_client::wait(Client::connect(options)),
+            Err(ConnectError::Ended(End::Expired))
+        )
     });
 }
 

@@ -3,11 +3,11 @@
 
 use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
-use zookeeper_client::{Acl, AuthId, Client, Permission, SaslOptions};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::keys::{ClientCertificate, Keys, start_with_sasl, start_with_tls};
-use crate::support::other_client::{OtherClient, wait};
+use crate::support::other_client::{OtherClient, wait, with_digest, with_sasl};
 use crate::support::server::{Server, left_to_zookeeper};
 use crate::support::treekeeper::Treekeeper;
 
@@ -60,10 +60,12 @@ fn turned_away(scene: &Scene, auth: &str, arguments: &[&str]) -> String {
 }
 
 /// Returns the identities that a znode's ACL names.
-fn owners(client: &Client, path: &str) -> Vec<String> {
-    let acls = wait(client.get_acl(path)).expect("the ACL can be read").0;
+fn owners(session: &OtherClient, path: &str) -> Vec<String> {
+    let acls = wait(session.client().get_acl(path))
+        .expect("the ACL can be read")
+        .0;
     acls.iter()
-        .map(|acl| format!("{}:{}", acl.scheme(), acl.id()))
+        .map(|acl| format!("{}:{}", acl.identity.scheme, acl.identity.id))
         .collect()
 }
 
@@ -87,21 +89,21 @@ fn a_sync_over_tls() {
         assert_eq!(scene.freeze(), before);
         said.replace(&secure, "SECURE")
     };
-    assert_snapshot!(said(&tls(strangers.ca_file().to_str().unwrap()), &secure), @r"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: InvalidCertificate(BadSignature)
+    assert_snapshot!(said(&tls(strangers.ca_file().to_str().unwrap()), &secure), @"
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: its certificate is not accepted: BadSignature
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
     ");
     assert_snapshot!(said(&tls("/absent.pem"), &secure), @"error[TK1110]: cannot read /absent.pem: No such file or directory (os error 2)");
     let garbage = scene.treekeeper.file("garbage.pem", "no certificate");
-    assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: bad arguments: no valid tls trust anchor in pem");
+    assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: the authorities' file has no usable certificate");
     // Plain text to the TLS port, and TLS to the plain port.
-    assert_snapshot!(said("", &secure), @r"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: connection to server has lost
+    assert_snapshot!(said("", &secure), @"
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: the server closed the connection
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
     ");
     let plain = zookeeper.address().replace("127.0.0.1", "localhost");
-    assert_snapshot!(said(&good, &plain).replace(&plain, "PLAIN"), @r"
-    error[TK1103]: cannot reach ZooKeeper at PLAIN: no server opens a session: tls handshake eof
+    assert_snapshot!(said(&good, &plain).replace(&plain, "PLAIN"), @"
+    error[TK1103]: cannot reach ZooKeeper at PLAIN: no server opens a session: the server closed the connection
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
     ");
 }
@@ -119,7 +121,7 @@ fn a_server_with_another_name_is_refused() {
     let auth = tls(keys.ca_file().to_str().unwrap());
     let said = turned_away(&scene, &auth, &["sync", "-z", &secure]);
     assert_snapshot!(said.replace(&secure, "SECURE"), @r#"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: InvalidCertificate(NotValidForNameContext { expected: DnsName("localhost"), presented: ["DnsName(\"zookeeper.example.com\")"] })
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: its certificate is not accepted: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
     "#);
     assert!(!scene.session.exists("/hosts"));
@@ -179,15 +181,9 @@ fn sasl() {
     run(&scene, &right, &["stop"], 0);
     run(&scene, &right, &["resume"], 0);
     // What treekeeper created belongs to it.
-    let options = SaslOptions::digest_md5("keeper", CANARY);
-    let client = wait(
-        Client::connector()
-            .with_sasl(options)
-            .connect(&zookeeper.address()),
-    )
-    .unwrap();
+    let client = OtherClient::with(with_sasl(&zookeeper.address(), "keeper", CANARY));
     assert_eq!(owners(&client, "/a"), ["sasl:keeper"]);
-    assert_eq!(OtherClient::from_client(client).text("/a"), r#"{"n":1}"#);
+    assert_eq!(client.text("/a"), r#"{"n":1}"#);
 }
 
 #[test]
@@ -238,12 +234,7 @@ fn digest_with_the_creators_acl() {
     );
     run(&scene, &config, &["sync"], 0);
     let pair = format!("keeper:{CANARY}");
-    let client = wait(
-        Client::connector()
-            .with_auth("digest", pair.as_bytes())
-            .connect(&connect),
-    )
-    .unwrap();
+    let client = OtherClient::with(with_digest(&connect, &pair));
     let owners_of_a = owners(&client, "/a");
     assert!(
         owners_of_a.len() == 1 && owners_of_a[0].starts_with("digest:keeper:"),
@@ -344,10 +335,10 @@ fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
     scene.commit("first", &[("a.zk", &tree(1))]);
     run(&scene, &config, &["sync"], 0);
     let acls = [
-        Acl::new(Permission::READ | Permission::ADMIN, AuthId::anyone()),
-        Acl::new(Permission::ALL, AuthId::new("sasl", "somebody-else")),
+        Acl::anyone(Permissions::READ | Permissions::ADMIN),
+        Acl::new(Permissions::ALL, "sasl", "somebody-else"),
     ];
-    wait(scene.session.client().set_acl("/a/h", &acls, None)).unwrap();
+    wait(scene.session.client().set_acl("/a/h", &acls, -1)).unwrap();
     scene.commit("second", &[("a.zk", &tree(2))]);
     assert_snapshot!(run(&scene, &config, &["sync"], 1), @r"
     INFO VCS Version: <second>
@@ -362,7 +353,7 @@ fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
         scene
             .session
             .client()
-            .set_acl("/a/h", &[Acl::new(Permission::ALL, AuthId::anyone())], None),
+            .set_acl("/a/h", &[Acl::anyone(Permissions::ALL)], -1),
     )
     .unwrap();
     run(&scene, &config, &["sync"], 0);

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use zookeeper_client::{Acl, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::other_client::wait;
@@ -231,9 +231,9 @@ fn errors_of_the_server_show_no_secret() {
         &["doctor"],
     ];
     // A server that denies writing, then reading.
-    for permission in [Permission::READ, Permission::WRITE] {
-        let acl = [Acl::new(permission | Permission::ADMIN, AuthId::anyone())];
-        wait(scene.session.client().set_acl("/a", &acl, None)).expect("the ACL can be set");
+    for permission in [Permissions::READ, Permissions::WRITE] {
+        let acl = [Acl::anyone(permission | Permissions::ADMIN)];
+        wait(scene.session.client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
         for arguments in asks {
             let output = law.run(&scene, arguments);
             assert!(
@@ -246,8 +246,8 @@ fn errors_of_the_server_show_no_secret() {
         law.run(&scene, &["blame", "/a", "password"]);
         law.run(&scene, &["set", "/a", &format!("password='{}-set'", CANARIES[0])]);
     }
-    let acl = [Acl::new(Permission::ALL, AuthId::anyone())];
-    wait(scene.session.client().set_acl("/a", &acl, None)).expect("the ACL can be set");
+    let acl = [Acl::anyone(Permissions::ALL)];
+    wait(scene.session.client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
     // A value that no server accepts, and one that JSON can't express.
     let long = format!("/a\n  password = '{}' * 100000\n", CANARIES[0]);
     let not_text = format!("/a\n  password = '\\xff{}'\n", CANARIES[0]);

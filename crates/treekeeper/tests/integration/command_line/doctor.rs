@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_testkit::kind::Kind;
 use treekeeper_testkit::launcher::other_version;
-use zookeeper_client::{Acl, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::locks::{OtherClientLock, Style};
@@ -131,8 +131,8 @@ fn a_synced_cluster_is_well() {
 #[test]
 fn what_would_refuse_a_sync_fails() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let read_only = [Acl::new(Permission::READ, AuthId::anyone())];
-    wait(scene.session.client().set_acl("/a", &read_only, None)).unwrap();
+    let read_only = [Acl::anyone(Permissions::READ)];
+    wait(scene.session.client().set_acl("/a", &read_only, -1)).unwrap();
     scene.session.create("/hosts-lock", b"");
     scene
         .session

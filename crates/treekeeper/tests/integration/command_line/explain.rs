@@ -192,6 +192,7 @@ fn without_a_code_all_are_listed() {
     TK1136  hosts-too-long           the hosts' znode holds too much besides its version
     TK1137  not-properties           the znode holds text, not properties
     TK1138  export-incomplete        no tree file can hold a part of the live tree
+    TK1139  server-setup             the servers are configured in a way that treekeeper cannot work with
     TK1201  git-argument             a URL, a name or a directory that git is not given
     TK1202  git-missing              the git command could not be run
     TK1203  mirror                   the mirror of the repository cannot be used
@@ -330,11 +331,12 @@ fn the_help_of_explain() {
 /// Returns the name that explains an error: a new kind does not compile without one.
 fn name_of_zk(error: &ZkError) -> &'static str {
     match error {
-        ZkError::Unreachable { .. } => "unreachable",
+        ZkError::Unreachable { .. } | ZkError::NoSubjectAltName { .. } => "unreachable",
         ZkError::NoQuorum(_) => "no-quorum",
-        ZkError::TooOld(_) => "too-old",
+        ZkError::TooOld(_) | ZkError::NoPersistentWatches => "too-old",
+        ZkError::LocalSessions | ZkError::WatchManager => "server-setup",
         ZkError::Configuration(_) => "configuration",
-        ZkError::AuthFailed => "auth-failed",
+        ZkError::AuthFailed | ZkError::AuthRequired | ZkError::Sasl(_) => "auth-failed",
         ZkError::Anonymous => "anonymous",
         ZkError::Denied { .. } => "denied",
         ZkError::NoNode(_) => "no-node",
@@ -398,6 +400,7 @@ fn failures_of_zookeeper_are_explained_in_their_own_words() {
         ZkError::Configuration("the connection string has no server".to_owned()),
         ZkError::AuthFailed,
         ZkError::Anonymous,
+        ZkError::LocalSessions,
         ZkError::Denied {
             action: "reading",
             path: "/cms/secret".to_owned(),

@@ -1,7 +1,7 @@
 //! What `export` and `tree` do with znodes that no tree file can hold, and with those that may not be read.
 
 use insta::assert_snapshot;
-use zookeeper_client::{Acl, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::other_client::wait;
@@ -128,9 +128,9 @@ fn what_may_not_be_read_hides_nothing_else() {
     for path in ["/a", "/a/b", "/a/b/c", "/token", "/z"] {
         scene.session.create(path, b"{\"n\":1}");
     }
-    let nobody = [Acl::new(Permission::ALL, AuthId::new("ip", "10.9.8.7"))];
+    let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/token", "/a/b"] {
-        wait(scene.session.client().set_acl(path, &nobody, None)).expect("the ACL can be set");
+        wait(scene.session.client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
     }
     let tree = scene.treekeeper.run(&["tree"]).expect(1);
     assert_snapshot!(scene.both(&tree), @"

@@ -1,7 +1,7 @@
 //! What a plan may take away without an allowance.
 
 use insta::assert_snapshot;
-use zookeeper_client::{Acl, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::other_client::wait;
@@ -86,12 +86,12 @@ fn pruning_spares_what_applications_use() {
 #[test]
 fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     let scene = Scene::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
-    let nobody = [Acl::new(Permission::ALL, AuthId::new("ip", "10.9.8.7"))];
+    let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/vault", "/a/private", "/a/secret"] {
         if path != "/vault" {
             scene.session.create(path, b"x");
         }
-        wait(scene.session.client().set_acl(path, &nobody, None)).expect("the ACL can be set");
+        wait(scene.session.client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
     }
     scene.commit("rest", &[("a.zk", "/a\n  /b\n    n = 1\n")]);
     let refused = scene.treekeeper.run(&["sync"]).expect(1);

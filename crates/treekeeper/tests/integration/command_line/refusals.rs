@@ -34,16 +34,16 @@ fn zookeeper_that_cannot_be_reached() {
             .run(&[arguments, &["--zookeeper", "127.0.0.1:1,127.0.0.1:2/x"]].concat());
         scene.words(&output.expect(1).stderr)
     };
-    assert_snapshot!(said(&["sync"]), @r"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused
+    assert_snapshot!(said(&["sync"]), @"
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
     ");
-    assert_snapshot!(said(&["status"]), @r"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused
+    assert_snapshot!(said(&["status"]), @"
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
     ");
-    assert_snapshot!(said(&["stop"]), @r"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused
+    assert_snapshot!(said(&["stop"]), @"
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
     ");
 }

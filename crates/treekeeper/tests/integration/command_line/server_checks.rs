@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 use serde_json::Value;
-use zookeeper_client::{Acl, AuthId, Permission};
+use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use crate::support::other_client::wait;
@@ -36,9 +36,9 @@ fn waiting() -> Scene {
     scene
 }
 
-fn allow(scene: &Scene, path: &str, permission: Permission) {
-    let acl = [Acl::new(permission | Permission::ADMIN, AuthId::anyone())];
-    wait(scene.session.client().set_acl(path, &acl, None)).expect("the ACL can be set");
+fn allow(scene: &Scene, path: &str, permission: Permissions) {
+    let acl = [Acl::anyone(permission | Permissions::ADMIN)];
+    wait(scene.session.client().set_acl(path, &acl, -1)).expect("the ACL can be set");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn the_first_sync_is_asked_about_too() {
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
     ");
-    allow(&scene, "/", Permission::READ);
+    allow(&scene, "/", Permissions::READ);
     assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @"
     + /a
         + n = 1
@@ -105,13 +105,13 @@ fn the_first_sync_is_asked_about_too() {
     error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
-    allow(&scene, "/", Permission::ALL);
+    allow(&scene, "/", Permissions::ALL);
 }
 
 #[test]
 fn a_denial_is_reported_with_all_others() {
     let scene = waiting();
-    allow(&scene, "/a", Permission::READ);
+    allow(&scene, "/a", Permissions::READ);
     assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @"
     ~ /a
         ~ n = 1 -> 2
@@ -163,7 +163,7 @@ fn a_denial_is_reported_with_all_others() {
 #[test]
 fn own_nodes_are_asked_about() {
     let scene = waiting();
-    allow(&scene, "/hosts", Permission::READ);
+    allow(&scene, "/hosts", Permissions::READ);
     assert_snapshot!(asked(&scene, &["plan", "--check", "--quiet"], 1), @"
     ~ /a
         ~ n = 1 -> 2
@@ -225,7 +225,7 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     allow(
         &scene,
         "/a",
-        Permission::READ | Permission::WRITE | Permission::CREATE,
+        Permissions::READ | Permissions::WRITE | Permissions::CREATE,
     );
     assert_snapshot!(asked(&scene, &["plan", "--check", "--quiet"], 1), @"
     ~ /a

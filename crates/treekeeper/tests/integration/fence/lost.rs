@@ -1,7 +1,5 @@
 //! Broken connections and lost sessions: what was applied is reported correctly.
 
-use treekeeper_testkit::wire::PING;
-
 use super::*;
 
 /// Sessions short enough to wait for.
@@ -46,9 +44,9 @@ fn a_stall_longer_than_the_clients_patience_is_reported_correctly() {
     scene.proxy.hold(0);
     let running = scene.start(&[]);
     scene.proxy.wait_held(0);
-    let pings = scene.proxy.frames(PING);
+    let connections = scene.proxy.connections();
     // The client gives up this connection and reconnects in the same session.
-    wait("another connection", || scene.proxy.frames(PING) > pings);
+    wait("another connection", || scene.proxy.connections() > connections);
     scene.proxy.release(0, Fate::Forward);
     running.finish().expect(0);
     expect_after(&scene, &after);

@@ -20,7 +20,7 @@ use treekeeper_core::operation::{Context, Mode, Operation, Receipt, SyncOptions,
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
-use zookeeper_client::{Acl, AuthId, Permission, Stat};
+use treekeeper_zookeeper::{Acl, Permissions, Stat};
 
 use crate::support::mirror::options as git_options;
 use crate::support::other_client::{OtherClient, wait};
@@ -44,7 +44,7 @@ pub struct Case {
     /// What was then edited by hand.
     edits: Vec<Edit>,
     /// Nodes and the permissions left to everyone.
-    acls: Vec<(String, Permission)>,
+    acls: Vec<(String, Permissions)>,
     /// What `/hosts` is set to, and a host's version.
     version: Option<Value>,
     host: Option<Value>,
@@ -141,11 +141,11 @@ impl Case {
             })
             .collect();
         let rights = [
-            Permission::READ | Permission::CREATE | Permission::DELETE,
-            Permission::READ | Permission::WRITE | Permission::DELETE,
-            Permission::READ | Permission::WRITE | Permission::CREATE,
-            Permission::READ,
-            Permission::WRITE | Permission::CREATE | Permission::DELETE,
+            Permissions::READ | Permissions::CREATE | Permissions::DELETE,
+            Permissions::READ | Permissions::WRITE | Permissions::DELETE,
+            Permissions::READ | Permissions::WRITE | Permissions::CREATE,
+            Permissions::READ,
+            Permissions::WRITE | Permissions::CREATE | Permissions::DELETE,
         ];
         let count = if random.happens(50) {
             0
@@ -276,8 +276,8 @@ impl<'a> Cluster<'a> {
         for (path, permission) in &case.acls {
             if cluster.other_client.exists(path) {
                 // Without the admin permission the ACL can't be set again, which is not needed.
-                let acl = [Acl::new(*permission, AuthId::anyone())];
-                let _ = wait(cluster.other_client.client().set_acl(path, &acl, None));
+                let acl = [Acl::anyone(*permission)];
+                let _ = wait(cluster.other_client.client().set_acl(path, &acl, -1));
             }
         }
         cluster.commit = commit(repository, &case.desired);
@@ -287,8 +287,8 @@ impl<'a> Cluster<'a> {
     fn edit(&self, case: &Case, random: &mut Random) {
         for edit in &case.edits {
             let path = edit.path.as_str();
-            let stat = wait(self.other_client.client().check_stat(path)).unwrap();
-            let holder = wait(self.other_client.client().check_stat(parent(path))).unwrap();
+            let stat = wait(self.other_client.client().exists(path)).unwrap();
+            let holder = wait(self.other_client.client().exists(parent(path))).unwrap();
             let may_hold = holder.is_some_and(|stat| stat.ephemeral_owner == 0);
             match (&edit.properties, stat) {
                 (None, Some(_)) => {
@@ -374,7 +374,7 @@ impl<'a> Cluster<'a> {
         let paths = universe().into_iter().chain(own_nodes().map(str::to_owned));
         paths
             .filter_map(|path| {
-                let stat = wait(self.other_client.client().check_stat(&path)).unwrap()?;
+                let stat = wait(self.other_client.client().exists(&path)).unwrap()?;
                 Some((path, counters(&stat)))
             })
             .collect()
@@ -391,7 +391,7 @@ impl<'a> Cluster<'a> {
         let mut live: BTreeMap<String, (Map<String, Value>, bool)> = BTreeMap::new();
         for path in universe() {
             let client = self.other_client.client();
-            if wait(client.check_stat(&path)).unwrap().is_none() {
+            if wait(client.exists(&path)).unwrap().is_none() {
                 continue;
             }
             let (data, stat) = wait(client.get_data(&path)).ok()?;

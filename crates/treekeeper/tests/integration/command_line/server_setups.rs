@@ -1,0 +1,223 @@
+//! Servers as they are set up in the field: what treekeeper cannot work with is named, and the rest works.
+
+use std::fs::File;
+use std::io;
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::thread;
+use std::time::{Duration, SystemTime};
+
+use insta::assert_snapshot;
+use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::waiting;
+use treekeeper_zookeeper::{Error, Identity};
+
+use super::doctor::status_of_release;
+use super::machine::{host, machine};
+use super::scene::Scene;
+use super::serve::state;
+use crate::support::foreground::Foreground;
+use crate::support::keys::{ClientCertificate, Keys, start_with_sasl_and, start_with_tls};
+use crate::support::other_client::{OtherClient, wait, with_sasl};
+use crate::support::server::{Server, left_to_zookeeper};
+use crate::support::treekeeper::Treekeeper;
+
+const GOOD: &str = "/a\n  n = 1\n";
+
+fn scene_on(zookeeper: &ZooKeeper) -> Scene {
+    let scene = Scene::on(&zookeeper.address());
+    scene.commit("first", &[("a.zk", GOOD)]);
+    scene
+}
+
+/// Returns the error and the hint of a command that fails.
+fn failure(scene: &Scene, arguments: &[&str]) -> String {
+    let said = scene.words(&scene.treekeeper.run(arguments).expect(1).stderr);
+    let lines = said.lines().filter(|line| !line.starts_with("INFO "));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn local_sessions_without_upgrading_are_named() {
+    if left_to_zookeeper("local_sessions_without_upgrading_are_named") {
+        return;
+    }
+    let ensemble =
+        treekeeper_testkit::launcher::Ensemble::start(2, &["localSessionsEnabled=true".to_owned()], &[]);
+    let scene = scene_on(&ensemble.members[0]);
+    assert_snapshot!(failure(&scene, &["sync"]), @"
+    error[TK1139]: the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them
+    hint: set localSessionsUpgradingEnabled=true in zoo.cfg on every server
+    ");
+    let findings = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
+    assert!(
+        findings.contains("localSessionsUpgradingEnabled=true"),
+        "{findings}"
+    );
+    let agent = machine(&scene, "web-1", "true")
+        .run(&["agent", "--once"])
+        .expect(1);
+    assert!(agent.stderr.contains("local sessions"), "{}", agent.stderr);
+}
+
+#[test]
+fn without_persistent_watches_the_daemon_warns_and_rescans() {
+    if left_to_zookeeper("without_persistent_watches_the_daemon_warns_and_rescans") {
+        return;
+    }
+    let manager = "-Dzookeeper.watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized";
+    let zookeeper = ZooKeeper::start_with(&[], &[manager.to_owned()]);
+    let scene = scene_on(&zookeeper);
+    let findings = scene
+        .treekeeper
+        .run(&["doctor"])
+        .expect(status_of_release())
+        .stdout;
+    assert!(findings.contains("zookeeper.watchManagerName"), "{findings}");
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--rescan", "1s"];
+    let mut daemon = Foreground::start_with_messages(&scene.treekeeper, &arguments);
+    let address = daemon
+        .line_with("treekeeper serves")
+        .rsplit('/')
+        .next()
+        .unwrap()
+        .to_owned();
+    assert_snapshot!(daemon.line_with("watch"), @"warning: the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches, so drift is found only at each rescan");
+    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    scene.session.set("/a", b"{}");
+    waiting::wait("a rescan to find the drift", || {
+        state(&address)["drift"]["changed"] == 1
+    });
+    assert!(
+        !daemon.messages_until_ended("-TERM").contains("watch manager"),
+        "it warns once"
+    );
+}
+
+#[test]
+fn a_certificate_with_only_a_cn_is_explained() {
+    if left_to_zookeeper("a_certificate_with_only_a_cn_is_explained") {
+        return;
+    }
+    let keys = Keys::make_for("");
+    let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
+    let scene = scene_on(&zookeeper);
+    let ca = keys.ca_file();
+    scene.configure(&format!(
+        "[limits]\nconnect_timeout = '60s'\n[auth.tls]\nca = '{}'\n",
+        ca.display()
+    ));
+    assert_snapshot!(failure(&scene, &["sync", "-z", &zookeeper.secure_address()]), @"
+    error[TK1103]: the certificate of the ZooKeeper server localhost needs a subjectAltName; a host name in the CN is not enough
+    hint: issue the certificate again, and pass `-ext SAN=dns:localhost` to keytool
+    ");
+}
+
+#[test]
+fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
+    if left_to_zookeeper("a_server_that_admits_failed_logins_gets_no_anonymous_sync") {
+        return;
+    }
+    let (mut zookeeper, _jaas) =
+        start_with_sasl_and("ops", "word", &["-Dzookeeper.allowSaslFailedClients=true"]);
+    let scene = scene_on(&zookeeper);
+    let file = scene.treekeeper.file("sasl", "ops:another");
+    scene.configure(&format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display()));
+    assert_snapshot!(failure(&scene, &["sync"]), @"
+    error[TK1105]: ZooKeeper refused the credentials
+    hint: check the credentials that [auth] names
+    ");
+    assert!(!scene.session.exists("/hosts"));
+
+    let mut options = with_sasl(&zookeeper.address(), "ops", "word");
+    options.session_timeout = Duration::from_secs(60);
+    let session = OtherClient::with(options);
+    zookeeper.kill();
+    zookeeper.start_again();
+    let (scheme, id) = ("sasl".to_owned(), "ops".to_owned());
+    let identity = Identity { scheme, id };
+    waiting::wait("the login on the next connection", || {
+        match wait(session.client().who_am_i()) {
+            Err(Error::ConnectionLoss) => false,
+            identities => identities.unwrap().contains(&identity),
+        }
+    });
+}
+
+#[test]
+fn a_server_that_requires_authentication_is_named() {
+    if left_to_zookeeper("a_server_that_requires_authentication_is_named") {
+        return;
+    }
+    let (zookeeper, _jaas) =
+        start_with_sasl_and("ops", "word", &["-Dzookeeper.sessionRequireClientSASLAuth=true"]);
+    let said = Treekeeper::without_repository(&zookeeper.address())
+        .run(&["status"])
+        .expect(1);
+    assert_snapshot!(said.stderr, @"
+    error[TK1105]: ZooKeeper requires authentication, and has closed the session
+    hint: configure credentials in [auth], of the scheme that the servers enforce
+    ");
+}
+
+/// Makes `zk-0` resolve to these addresses for programs that run with nss_wrapper.
+fn resolve(treekeeper: &Treekeeper, addresses: &[&str], age: Duration) -> String {
+    let text: String = addresses
+        .iter()
+        .map(|address| format!("{address} zk-0\n"))
+        .collect();
+    let file = treekeeper.file("hosts", text);
+    // The library reads the file again when its time, in seconds, has changed.
+    File::open(&file)
+        .unwrap()
+        .set_modified(SystemTime::now() - age)
+        .unwrap();
+    file.display().to_string()
+}
+
+#[test]
+fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
+    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let server = Server::shared().address();
+    let port = server.rsplit(':').next().unwrap();
+    let old_address = TcpListener::bind(format!("127.0.0.2:{port}")).unwrap();
+    let web = machine(&scene, "web-1", "true");
+    let hosts = resolve(&web, &["127.0.0.2"], Duration::from_secs(100));
+    let web = web
+        .with_environment("LD_PRELOAD", "libnss_wrapper.so")
+        .with_environment("NSS_WRAPPER_HOSTS", &hosts);
+    let connect = scene.connect.replace("127.0.0.1", "zk-0");
+    let _agent = Foreground::start(&web, &["agent", "--zookeeper", &connect]);
+
+    old_address.set_nonblocking(true).unwrap();
+    let mut accepted = None;
+    waiting::wait("the agent to connect, which needs libnss-wrapper", || {
+        accepted = old_address.accept().ok();
+        accepted.is_some()
+    });
+    let (near, far) = (accepted.unwrap().0, TcpStream::connect(&server).unwrap());
+    for (from, to) in [(&near, &far), (&far, &near)] {
+        let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+        thread::spawn(move || io::copy(&mut from, &mut to));
+    }
+    waiting::wait("the host to deploy", || {
+        host(&scene, "web-1")["version"].is_string()
+    });
+    let owner = || {
+        scene
+            .session
+            .try_get("/hosts/web-1")
+            .map(|(_, stat)| stat.ephemeral_owner)
+    };
+    let before = owner();
+
+    // The old address still takes connections, and answers none.
+    resolve(&web, &["127.0.0.2", "127.0.0.1"], Duration::ZERO);
+    near.shutdown(Shutdown::Both).unwrap();
+    far.shutdown(Shutdown::Both).unwrap();
+    let second = scene.commit("second", &[("a.zk", "/a\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    waiting::wait("the host to deploy again", || {
+        host(&scene, "web-1")["version"] == second
+    });
+    assert_eq!(owner(), before);
+}

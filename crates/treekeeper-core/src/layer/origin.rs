@@ -172,24 +172,24 @@ mod tests {
     }
 
     const FILES: [(&str, &str); 3] = [
-        ("b.zkx", "/cms\n  threads = 2\n"),
+        ("b.zkx", "/crm\n  threads = 2\n"),
         (
             "a.zk",
-            "# A comment\n/cms : z4m\n  threads = 1\n  n = 1\n  /db/x\n    m = 1\n",
+            "# A comment\n/crm : jvm\n  threads = 1\n  n = 1\n  /db/x\n    m = 1\n",
         ),
-        ("c.zkx", "/cms/db\n  o = 1\n/cms\n  new = 1\n"),
+        ("c.zkx", "/crm/db\n  o = 1\n/crm\n  new = 1\n"),
     ];
 
     #[test]
     fn overlays_take_the_place_of_properties_and_their_places_are_kept() {
-        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/cms"), @r"
+        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/crm"), @r"
         node a.zk:2 b.zkx:1 c.zkx:3
         n a.zk:4 over []
         new c.zkx:4 over []
         threads b.zkx:2 over [a.zk:3]
         type a.zk:2 over []
         ");
-        insta::assert_snapshot!(reported(&FILES, Overlay::Replace, "/cms"), @r"
+        insta::assert_snapshot!(reported(&FILES, Overlay::Replace, "/crm"), @r"
         node a.zk:2 b.zkx:1 c.zkx:3
         new c.zkx:4 over []
         ");
@@ -197,15 +197,15 @@ mod tests {
 
     #[test]
     fn nodes_that_are_written_as_paths_are_found() {
-        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/cms/db/x"), @r"
+        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/crm/db/x"), @r"
         node a.zk:5
         m a.zk:6 over []
         ");
-        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/cms/db"), @r"
+        insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/crm/db"), @r"
         node c.zkx:1
         o c.zkx:2 over []
         ");
         assert_eq!(reported(&FILES, Overlay::Merge, "/cm"), "none");
-        assert_eq!(reported(&FILES, Overlay::Merge, "/cms/db/x/y"), "none");
+        assert_eq!(reported(&FILES, Overlay::Merge, "/crm/db/x/y"), "none");
     }
 }

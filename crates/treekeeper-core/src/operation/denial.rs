@@ -43,7 +43,7 @@ impl Denial {
 }
 
 impl fmt::Display for Denial {
-    /// Writes `setting /cms`, safe to print.
+    /// Writes `setting /crm`, safe to print.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let action = match self.right {
             Right::Read => "reading",

@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn a_code_span_cannot_be_left() {
-        assert_eq!(code("/cms"), "`/cms`");
+        assert_eq!(code("/crm"), "`/crm`");
         assert_eq!(code("a``b"), "```a``b```");
         assert_eq!(code("`"), "`` ` ``");
         assert_eq!(code(" "), "`   `");

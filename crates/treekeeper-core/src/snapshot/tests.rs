@@ -26,22 +26,22 @@ fn node(data: &[u8], czxid: i64) -> LiveNode {
 
 fn live() -> LiveTree {
     let mut tree = Tree::new(LiveNode::unread());
-    let cms = tree.add(
+    let crm = tree.add(
         tree.root(),
-        "cms",
+        "crm",
         node(
             format!("{{\"password\":\"{CANARY}\",\"threads\":3,\"deep\":[{{\"token\":\"{CANARY}\"}}]}}")
                 .as_bytes(),
             7,
         ),
     );
-    let providers = tree.add(cms, "providers", node(b"", 8));
+    let providers = tree.add(crm, "providers", node(b"", 8));
     let provider = LiveNode {
         ephemeral_owner: Some(0x1_0000_0abc),
         ..node(b"{\"pid\":1}", 9)
     };
     tree.add(providers, "192.0.2.1:80", provider);
-    tree.add(cms, "raw", node(b"\xff\x00", 10));
+    tree.add(crm, "raw", node(b"\xff\x00", 10));
     tree
 }
 
@@ -49,7 +49,7 @@ fn cluster() -> ClusterReading {
     let mut state = ClusterState::initial(LockStyle::Kazoo, "ada@ops-1", "2026-01-02T03:04:05Z");
     let commit = Revision::parse(&("c0ffee".repeat(6) + "c0ff")).unwrap();
     state.commit = Some(commit.clone());
-    state.roots = ["cms".to_owned()].into_iter().collect();
+    state.roots = ["crm".to_owned()].into_iter().collect();
     state.remember("0123", 1, &commit);
     ClusterReading {
         hosts_node: Some(HostsNode::new(b"{\"version\":null,\"other\":1}", DataVersion(5))),
@@ -97,13 +97,13 @@ fn a_snapshot_holds_what_a_plan_needs_and_no_secret() {
     {"name": "web-1", "version": "old", "error": "no \"space\"\u202e"}
     ]},
     "state": {"schema":1,"repository":null,"generation":0,"phase":"clean","commit":"c0ffeec0ffeec0ffeec0ffeec0ffeec0ffeec0ff","from":null,"to":null,"sync_id":"","step":0,"steps":0,"pinned":null,"stop":null,"by":"ada@ops-1","at":"2026-01-02T03:04:05Z","lock":"kazoo","grants":{"commit":"","allow_delete":null,"allow_rewind":false,"adopt":false,"prune_roots":false},"outcomes":[]},
-    "roots": {"roots":["cms"],"orphans":[]},
+    "roots": {"roots":["crm"],"orphans":[]},
     "others": ["scratch"],
     "nodes": [
-    {"path": "/cms", "version": 3, "czxid": 7, "children": 2, "properties": {"deep":"\u2022\u2022\u202235a022e0c1706d43","password":"\u2022\u2022\u2022cf1b3d3912220964","threads":"\u2022\u2022\u2022fc979205700a2cdb"}},
-    {"path": "/cms/providers", "version": 3, "czxid": 8, "children": 1},
-    {"path": "/cms/providers/192.0.2.1:80", "version": 3, "czxid": 9, "children": 0, "ephemeral": 4294970044, "properties": {"pid":"\u2022\u2022\u2022ea48abf5404644de"}},
-    {"path": "/cms/raw", "version": 3, "czxid": 10, "children": 0, "properties": {"string_value":"\u2022\u2022\u20221b5a864a5960e623"}}
+    {"path": "/crm", "version": 3, "czxid": 7, "children": 2, "properties": {"deep":"\u2022\u2022\u202235a022e0c1706d43","password":"\u2022\u2022\u2022cf1b3d3912220964","threads":"\u2022\u2022\u2022fc979205700a2cdb"}},
+    {"path": "/crm/providers", "version": 3, "czxid": 8, "children": 1},
+    {"path": "/crm/providers/192.0.2.1:80", "version": 3, "czxid": 9, "children": 0, "ephemeral": 4294970044, "properties": {"pid":"\u2022\u2022\u2022ea48abf5404644de"}},
+    {"path": "/crm/raw", "version": 3, "czxid": 10, "children": 0, "properties": {"string_value":"\u2022\u2022\u20221b5a864a5960e623"}}
     ]
     }
     "#);
@@ -157,9 +157,9 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
         said("\"others\": [\"scratch\"]", "\"others\": [1]"),
         said("\"hosts\": [", "\"hosts\": [1, "),
         said("\"lock\":\"kazoo\"", "\"lock\":\"flock\""),
-        said("\"path\": \"/cms\"", "\"path\": \"cms\""),
-        said("\"path\": \"/cms/raw\"", "\"path\": \"/lb/raw\""),
-        said("\"path\": \"/cms/raw\"", "\"path\": \"/cms/providers\""),
+        said("\"path\": \"/crm\"", "\"path\": \"crm\""),
+        said("\"path\": \"/crm/raw\"", "\"path\": \"/router/raw\""),
+        said("\"path\": \"/crm/raw\"", "\"path\": \"/crm/providers\""),
         said("\"children\": 2", "\"children\": 1"),
         said("\"version\": 3,", "\"version\": 3.5,"),
         said("\"properties\": {\"deep\"", "\"properties\": 1, \"x\": {\"deep\""),
@@ -175,12 +175,12 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
     a host: it is not an object
     state of the file: it is none that this release reads
     path of znode 1: it is no znode's path
-    path of znode /lb/raw: the znode above is not before it
-    path of znode /cms/providers: it was there before
-    children of znode /cms: it is not the number of those that the file has
-    version of znode /cms: it is not an integer
-    properties of znode /cms: it is not an object
-    ephemeral of znode /cms/providers/192.0.2.1:80: it is not an integer
+    path of znode /router/raw: the znode above is not before it
+    path of znode /crm/providers: it was there before
+    children of znode /crm: it is not the number of those that the file has
+    version of znode /crm: it is not an integer
+    properties of znode /crm: it is not an object
+    ephemeral of znode /crm/providers/192.0.2.1:80: it is not an integer
     it is not a snapshot of treekeeper
     ");
 }
@@ -199,28 +199,28 @@ fn what_is_asked_for_is_observed_and_nothing_else() {
         })
     };
     assert_eq!(
-        paths(&["/cms", "/nowhere"]).unwrap(),
+        paths(&["/crm", "/nowhere"]).unwrap(),
         [
-            "/cms",
-            "/cms/providers",
-            "/cms/providers/192.0.2.1:80",
-            "/cms/raw"
+            "/crm",
+            "/crm/providers",
+            "/crm/providers/192.0.2.1:80",
+            "/crm/raw"
         ]
     );
     assert_eq!(
-        paths(&["/cms/providers"]).unwrap(),
-        ["/cms", "/cms/providers", "/cms/providers/192.0.2.1:80"]
+        paths(&["/crm/providers"]).unwrap(),
+        ["/crm", "/crm/providers", "/crm/providers/192.0.2.1:80"]
     );
-    assert_eq!(paths(&["/cms", "/scratch"]), Err(path("/scratch")));
+    assert_eq!(paths(&["/crm", "/scratch"]), Err(path("/scratch")));
 }
 
-/// Returns a tree that defines `/cms` with these data, and `/cms/raw`.
+/// Returns a tree that defines `/crm` with these data, and `/crm/raw`.
 fn desired(data: &str) -> DesiredTree {
     let content = |data: &[u8]| DesiredNode { data: data.into() };
     let mut tree = Tree::new(content(b""));
-    let cms = tree.add(tree.root(), "cms", content(data.as_bytes()));
-    tree.add(cms, "raw", content(b"\xff\x00"));
-    let roots = [("cms".into(), RootScope::Trim)];
+    let crm = tree.add(tree.root(), "crm", content(data.as_bytes()));
+    tree.add(crm, "raw", content(b"\xff\x00"));
+    let roots = [("crm".into(), RootScope::Trim)];
     DesiredTree {
         tree,
         roots: Arc::new(roots.into()),
@@ -232,7 +232,7 @@ fn desired(data: &str) -> DesiredTree {
 fn plans_over_a_snapshot_change_what_live_plans_change() {
     let snapshot = snapshot();
     let read = Snapshot::parse(snapshot.to_text().as_bytes()).unwrap();
-    let observed = read.observe(&[ZnodePath::parse("/cms").unwrap()], &[]).unwrap();
+    let observed = read.observe(&[ZnodePath::parse("/crm").unwrap()], &[]).unwrap();
     let said = |changes: &[Change]| {
         let said = |change: &Change| match change {
             Change::Create { path, .. } => format!("create {path}"),

@@ -335,12 +335,12 @@ fn every_exit_code_of_a_title_is_one_of_the_table() {
 fn obstacles_and_changes_that_are_too_large_are_explained_in_their_own_words() {
     let path = |path: &str| ZnodePath::parse(path).unwrap();
     let obstacle = Obstacle::BelowEphemeral {
-        path: path("/cms/web-1/data"),
-        ephemeral: path("/cms/web-1"),
+        path: path("/crm/web-1/data"),
+        ephemeral: path("/crm/web-1"),
     };
     assert!(example("obstacle").contains(&obstacle.to_string()));
     let too_large = TooLarge {
-        path: path("/cms"),
+        path: path("/crm"),
         bytes: 2_000_000,
         bytes_max: 1_048_576,
     };
@@ -350,7 +350,7 @@ fn obstacles_and_changes_that_are_too_large_are_explained_in_their_own_words() {
 #[test]
 fn stale_plans_plan_files_and_checks_are_explained_in_their_own_words() {
     let stale = Stale {
-        items: vec![StaleItem::new("/cms", "data version 3", "data version 4")],
+        items: vec![StaleItem::new("/crm", "data version 3", "data version 4")],
         is_done: false,
         is_begun: false,
     };
@@ -367,7 +367,7 @@ fn stale_plans_plan_files_and_checks_are_explained_in_their_own_words() {
     assert!(example("plan-file").contains(&said), "{said}");
     let refusal = Refusal {
         action: "deleting",
-        path: ZnodePath::parse("/cms/providers").unwrap(),
+        path: ZnodePath::parse("/crm/providers").unwrap(),
         cause: OpFault::NotEmpty,
         denied: Vec::new(),
     };

@@ -9,7 +9,7 @@ use std::fmt::Write;
 use treekeeper_testkit::random::Random;
 
 const WORDS: [&str; 25] = [
-    "app", "cache", "cms", "db", "web", "worker", "queue", "index", "search", "mail", "proxy", "front",
+    "app", "cache", "crm", "db", "web", "worker", "queue", "index", "search", "mail", "proxy", "front",
     "back", "store", "user", "order", "item", "price", "stock", "log", "trace", "auth", "session", "media",
     "edge",
 ];

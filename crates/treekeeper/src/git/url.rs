@@ -302,8 +302,8 @@ mod tests {
     fn allowed_urls_reach_git_as_meant() {
         for (text, expected) in [
             (
-                "git+ssh://git.zope.com/repos/main",
-                "ssh://git.zope.com/repos/main",
+                "git+ssh://git.example.com/repos/main",
+                "ssh://git.example.com/repos/main",
             ),
             (
                 "ssh://git@host:2222/~me/trees.git",

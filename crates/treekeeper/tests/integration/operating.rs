@@ -300,7 +300,7 @@ fn every_command_of_the_operators_page_does_what_the_page_says() {
 fn every_command_of_the_page_on_ci_does_what_the_page_says() {
     let mut desk = Desk::new();
     desk.run(
-        "printf '/cms : z4m cms\n  password = %s\n  threads = 3\n  /providers\n    /blue\n    /green\n' \"'hunter2'\" > cms.zk",
+        "printf '/crm : jvm app\n  password = %s\n  threads = 3\n  /providers\n    /blue\n    /green\n' \"'hunter2'\" > crm.zk",
     );
     desk.run("git add . && git commit --quiet --message Trees && git push --quiet");
     play(CI, &mut desk, 10);

@@ -10,7 +10,7 @@ use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 
 const FOO: &str = "/foo\n  /bar";
-const BAR_WITH_HAM: &str = "/bar\n  /bar\n  /ham";
+const BAR_WITH_HAM: &str = "/bar\n  /bar\n  /log";
 const BAR: &str = "/bar\n  /bar";
 const IGNORED: &str = "I should be ignored.y";
 
@@ -129,7 +129,7 @@ fn first_sync(story: &mut Story) {
     string_value = 'lock'
 /bar
   /bar
-  /ham
+  /log
 /extra_thing_that_should_be_ignored
 /foo
   /bar

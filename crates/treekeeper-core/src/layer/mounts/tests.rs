@@ -106,18 +106,18 @@ fn files_are_znodes_with_their_bytes_and_directories_have_none() {
 #[test]
 fn a_mount_below_a_root_of_a_tree_file_is_a_part_of_it() {
     let files = ["s/a=1", "t/b=2"];
-    let text = "/cms\n  n = 1\n";
-    insta::assert_snapshot!(reported(text, &["/cms/files s", "/cms/files/more t"], &files), @r#"
-    /cms {"n":1}
-    /cms/files 
-    /cms/files/a 1
-    /cms/files/more 
-    /cms/files/more/b 2
-    managed: {"cms": Trim}
+    let text = "/crm\n  n = 1\n";
+    insta::assert_snapshot!(reported(text, &["/crm/files s", "/crm/files/more t"], &files), @r#"
+    /crm {"n":1}
+    /crm/files 
+    /crm/files/a 1
+    /crm/files/more 
+    /crm/files/more/b 2
+    managed: {"crm": Trim}
     "#);
-    let roots = BTreeMap::from([("cms".into(), RootScope::Trim)]);
+    let roots = BTreeMap::from([("crm".into(), RootScope::Trim)]);
     assert_eq!(
-        mounted(text, &["/cms/files s"], &files).unwrap().roots,
+        mounted(text, &["/crm/files s"], &files).unwrap().roots,
         roots.into()
     );
 }

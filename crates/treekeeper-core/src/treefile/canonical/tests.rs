@@ -30,11 +30,11 @@ fn ends(text: &str) -> String {
 
 #[test]
 fn levels_have_two_blanks_and_signs_one_on_each_side() {
-    let text = "   /cms:z4m\n   /web :  z4m cms\n       threads=3\n       main->/db\n       \
+    let text = "   /crm:jvm\n   /web :  jvm app\n       threads=3\n       main->/db\n       \
                 workers=>/defaults   threads\n       /sub\n            x\t=\t1,  2 # two\n   /:: t\n";
     assert_snapshot!(formatted(text), @r"
-    /cms:z4m
-    /web : z4m cms
+    /crm:jvm
+    /web : jvm app
       threads = 3
       main -> /db
       workers => /defaults   threads

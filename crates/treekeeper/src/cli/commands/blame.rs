@@ -13,8 +13,8 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper blame /cms                where the znode is written, and each of its properties
-  treekeeper blame /cms threads        which commit wrote the line of the property, and what it overrides";
+  treekeeper blame /crm                where the znode is written, and each of its properties
+  treekeeper blame /crm threads        which commit wrote the line of the property, and what it overrides";
 
 /// Show where a znode or property comes from: file and line, the commit that wrote it, and whether the live
 /// tree has it

@@ -33,7 +33,7 @@ const LEFT_OUT_SHOWN_MAX: usize = 100;
 const USED_SHOWN_MAX: usize = 5;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper export /cms -o cms.zk                                  a tree of properties
+  treekeeper export /crm -o crm.zk                                  a tree of properties
   treekeeper export --layout files --mount /configs solr            texts and bytes, such as Solr's, in a repository
 
 After a commit of what is exported, the plan is empty.";
@@ -218,7 +218,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     if !reserved.is_empty() && !global.quiet {
         say::hint(&format!(
             "no tree file may define {}: take that out, or export one top-level znode at a time, such as \
-             `treekeeper export /cms`",
+             `treekeeper export /crm`",
             reserved.join(", ")
         ));
     }

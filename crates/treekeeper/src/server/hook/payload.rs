@@ -183,7 +183,7 @@ impl Hosted {
 mod tests {
     use super::*;
 
-    /// Payloads of the shape that each forge documents, all for a push to `main` of `acme/trees`.
+    /// The fields that we read of each forge's payload, all for a push to `main` of `acme/trees`.
     const PAYLOADS: [(&str, &str); 6] = [
         ("GitHub", include_str!("payloads/github.json")),
         ("GitLab", include_str!("payloads/gitlab.json")),
@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn what_says_nothing_of_a_push_may_be_one() {
         let deep = "[".repeat(100_000);
-        let ping = r#"{"zen": "Keep it logically awesome.", "hook_id": 1}"#;
+        let ping = r#"{"hook_id": 1}"#;
         for body in [
             "",
             "{}",

@@ -348,7 +348,7 @@ fn an_export_that_no_tree_file_may_hold_says_so() {
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.session.create("/agent-locks", b"");
     let hint = "hint: no tree file may define /ZktoolsLocks, /agent-locks, /hosts: take that out, or export one top-level \
-                znode at a time, such as `treekeeper export /cms`\n";
+                znode at a time, such as `treekeeper export /crm`\n";
     assert_eq!(scene.said(&["export"]), hint);
     assert_eq!(scene.said(&["export", "--output", "all.zk"]), hint);
     assert_eq!(scene.said(&["export", "-q"]), "");

@@ -19,22 +19,22 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
 
     Wrong, a.zk:
 
-        /cms
+        /crm
           threads = 3
 
     Wrong, b.zk:
 
-        /cms
+        /crm
           /providers
 
     Right, a.zk:
 
-        /cms
+        /crm
           threads = 3
 
     Right, b.zkx:
 
-        /cms
+        /crm
           /providers
 
     Fix: join the two definitions, or rename one file to `.zkx` to lay it over the
@@ -47,12 +47,12 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
 
     Wrong, with limits.path_bytes = 10:
 
-        /cms
+        /crm
           /providers
 
     Right, with limits.path_bytes = 10:
 
-        /cms
+        /crm
           /hosts
 
     Fix: shorten the names, or raise `path_bytes` in `[limits]` of treekeeper.toml.
@@ -284,12 +284,12 @@ fn json_holds_the_same_texts() {
         {
           "kind": "wrong",
           "label": "",
-          "text": "threads = 3\n/cms\n"
+          "text": "threads = 3\n/crm\n"
         },
         {
           "kind": "right",
           "label": "",
-          "text": "/cms\n  threads = 3\n"
+          "text": "/crm\n  threads = 3\n"
         }
       ],
       "schema": 2,
@@ -390,7 +390,7 @@ fn check(name: &str, code: &str, said: &str) {
 
 #[test]
 fn failures_of_zookeeper_are_explained_in_their_own_words() {
-    let reading = || "reading /cms".to_owned();
+    let reading = || "reading /crm".to_owned();
     let errors = [
         ZkError::Unreachable {
             servers: "127.0.0.1:2181".to_owned(),
@@ -403,9 +403,9 @@ fn failures_of_zookeeper_are_explained_in_their_own_words() {
         ZkError::LocalSessions,
         ZkError::Denied {
             action: "reading",
-            path: "/cms/secret".to_owned(),
+            path: "/crm/secret".to_owned(),
         },
-        ZkError::NoNode("/cms".to_owned()),
+        ZkError::NoNode("/crm".to_owned()),
         ZkError::NoChroot("/prod".to_owned()),
         ZkError::SessionLost(reading()),
         ZkError::Deadline {
@@ -414,7 +414,7 @@ fn failures_of_zookeeper_are_explained_in_their_own_words() {
         },
         ZkError::Ambiguous("writing /hosts".to_owned()),
         ZkError::Other {
-            action: "writing /cms".to_owned(),
+            action: "writing /crm".to_owned(),
             reason: "quota exceeded".to_owned(),
         },
     ];

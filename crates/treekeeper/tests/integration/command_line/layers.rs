@@ -13,18 +13,18 @@ fn files() -> Vec<(&'static str, &'static str)> {
     let both: &'static str = Box::leak(format!("{MOUNT}{SPRING}").into_boxed_str());
     vec![
         (
-            "base/cms.zk",
-            "/cms\n  threads = 3\n  host = 'localhost'\n  /providers\n",
+            "base/crm.zk",
+            "/crm\n  threads = 3\n  host = 'localhost'\n  /providers\n",
         ),
         ("base/treekeeper.toml", both),
         ("base/solr/shop/schema.xml", "<schema/>"),
         ("base/solr/shop/stop.txt", "the"),
         ("base/shop.yaml", "server:\n  port: 8080\n  host: localhost\n"),
-        ("envs/prod/cms.zk", "/cms\n  host = 'db.example.com'\n/only\n"),
+        ("envs/prod/crm.zk", "/crm\n  host = 'db.example.com'\n/only\n"),
         ("envs/prod/treekeeper.toml", both),
         ("envs/prod/solr/shop/schema.xml", "<schema name='prod'/>"),
         ("envs/prod/shop.yaml", "server:\n  host: shop.example.com\n"),
-        ("envs/dev/cms.zk", "/cms\n  threads = 1\n"),
+        ("envs/dev/crm.zk", "/crm\n  threads = 1\n"),
     ]
 }
 
@@ -36,14 +36,14 @@ fn later_directories_are_layers_over_earlier_ones() {
     let run = |command: &[&str]| scene.treekeeper.run(&[&prod, command].concat()).expect(0);
     run(&["sync"]);
     let text = |path: &str| String::from_utf8(scene.session.get(path)).expect("it is text");
-    assert_eq!(text("/cms"), r#"{"host":"db.example.com","threads":3}"#);
+    assert_eq!(text("/crm"), r#"{"host":"db.example.com","threads":3}"#);
     assert_eq!(text("/configs/shop/schema.xml"), "<schema name='prod'/>");
     assert_eq!(text("/configs/shop/stop.txt"), "the");
     assert_eq!(text("/config/shop/server/host"), "shop.example.com");
     assert_eq!(text("/config/shop/server/port"), "8080");
     assert!(run(&["plan"]).stdout.starts_with("Nothing to change"));
-    let blamed = run(&["blame", "/cms", "host"]).stdout;
-    assert!(blamed.contains("envs/prod/cms.zk:2"), "{blamed}");
+    let blamed = run(&["blame", "/crm", "host"]).stdout;
+    assert!(blamed.contains("envs/prod/crm.zk:2"), "{blamed}");
     // How the files were read is remembered: another environment is refused.
     let refused = scene.refusal(&["--path", "base:envs/dev", "sync"], 3);
     assert!(refused.contains("refused[TK1014]"), "{refused}");

@@ -170,7 +170,7 @@ fn sarif_names_rules_places_and_messages() {
         "text": "A node has each property once. The type behind a node's name is the property `type`."
       },
       "help": {
-        "text": "TK0106 duplicate-property: a property that is there already\n\nA node has each property once. The type behind a node's name is the property\n`type`.\n\nWrong:\n\n    /cms : z4m\n      type = 'web'\n\nRight:\n\n    /cms : web\n\nFix: keep one of the two lines.\n"
+        "text": "TK0106 duplicate-property: a property that is there already\n\nA node has each property once. The type behind a node's name is the property\n`type`.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: keep one of the two lines.\n"
       },
       "id": "TK0106",
       "name": "duplicate-property",

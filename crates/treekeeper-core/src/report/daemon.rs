@@ -7,7 +7,7 @@ use super::drift::{Drift, NoDrift};
 use super::ending::Ending;
 use super::hosts::{MissingReport, RolloutReport};
 use super::reply::{OutcomeWord, SCHEMA};
-use super::status::{HostReport, StatusReport};
+use super::status::{Health, HostReport, StatusReport};
 use super::times::Times;
 use crate::code::Code;
 use crate::model::ClusterVersion;
@@ -216,9 +216,9 @@ fn condition(known: &Known) -> Condition {
         Condition::Stalled => known.is_stalled,
         Condition::Pending => cluster.is_some_and(|cluster| target.is_some() && target != cluster.commit),
         Condition::Drifted => cluster.is_some_and(|cluster| cluster.drift.is_found()),
-        Condition::Unknown => {
-            cluster.is_some_and(|cluster| matches!(cluster.drift, Drift::Unknown(NoDrift::Failed(_))))
-        }
+        Condition::Unknown => cluster.is_some_and(|cluster| {
+            cluster.health() == Health::Broken || matches!(cluster.drift, Drift::Unknown(NoDrift::Failed(_)))
+        }),
         Condition::Converging => cluster.is_some_and(|cluster| cluster.hosts.iter().any(|host| host.behind)),
         Condition::Standby => known.is_standby && cluster.is_some() && outcome.is_some(),
         // Git may have been away since the start: then nobody knows what should be there.
@@ -263,7 +263,9 @@ fn sentence(known: &Known, state: Condition) -> String {
             };
             format!("The tree has drifted: {}{contested}.", cluster.drift.counted())
         }
-        (Condition::Unknown, Some(cluster), _) => format!("Drift is {}.", cluster.drift.counted()),
+        (Condition::Unknown, Some(cluster), _) if cluster.health() != Health::Broken => {
+            format!("Drift is {}.", cluster.drift.counted())
+        }
         (Condition::Paused, Some(cluster), _) => match held(known).filter(|_| !cluster.paused) {
             Some(pause) => pause.reported(),
             None => cluster.status.clone(),

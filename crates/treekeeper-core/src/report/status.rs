@@ -11,8 +11,8 @@ use super::drift::{Drift, NoDrift};
 use super::hosts::{MissingReport, RolloutReport, missing};
 use super::lock::CandidateReport;
 use crate::gate::{self, Blocker, Policy};
-use crate::model::cluster::{ClusterReading, ClusterState, Host, Meaning, Phase, StateReading};
-use crate::model::lock_queue::Contender;
+use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase, StateReading};
+use crate::model::lock_queue::{Contender, Queue};
 use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::Counts;
@@ -261,7 +261,9 @@ impl StatusReport {
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
         let pauses = self.pauses.iter().map(Pause::line);
         lines.extend(pauses.map(|pause| format!("paused    {pause}")));
+        let is_denied = |queue: &Queue| self.denied.iter().any(|path| path == queue.directory());
         lines.push(match &self.holder {
+            None if Queue::of(LockStyle::Both).iter().any(is_denied) => "lock      unknown".to_owned(),
             None => "lock      free".to_owned(),
             Some(holder) => format!("lock      {}", holder.line()),
         });

@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::model::pauses::Pause;
@@ -24,8 +25,14 @@ use crate::zk::{self, Session};
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn look(session: &Session, lock: LockStyle) -> Result<(ClusterReading, Vec<Contender>), Problem> {
-    let cluster = zk::read_cluster(session, Depth::Permitted).await?;
-    let contenders = zk::contenders(session, lock).await?;
+    let mut cluster = zk::read_cluster(session, Depth::Permitted).await?;
+    let contenders = match zk::contenders(session, lock).await {
+        Err(zk::ZkError::Denied { path, .. }) => {
+            cluster.denied.extend(ZnodePath::of_server(&path));
+            Vec::new()
+        }
+        contenders => contenders?,
+    };
     Ok((cluster, contenders))
 }
 

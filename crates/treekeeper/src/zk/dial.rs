@@ -8,7 +8,7 @@ use treekeeper_zookeeper::sasl::{DigestMd5, Mechanism};
 use treekeeper_zookeeper::{Client, ConnectError, DialError, End, Options, SessionKey, Tls};
 
 use super::ZkError;
-use super::four_letters::ask;
+use super::four_letters::{NOT_SERVING, ask};
 use super::options::{Credentials, SessionOptions};
 use super::servers::{refuse_plaintext, split};
 
@@ -76,8 +76,6 @@ fn client_options(options: &SessionOptions, resume: Option<SessionKey>) -> Resul
 /// Returns whether a server answers that has lost its quorum.
 async fn lacks_quorum(servers: &[String]) -> bool {
     let answers = join_all(servers.iter().map(|server| ask(server, "srvr"))).await;
-    let lacks = |answer: &String| {
-        answer.contains("Mode: read-only") || answer.contains("is not currently serving requests")
-    };
+    let lacks = |answer: &String| answer.contains("Mode: read-only") || answer.contains(NOT_SERVING);
     answers.iter().flatten().any(lacks)
 }

@@ -13,6 +13,9 @@ use treekeeper_core::model::printable;
 use super::options::SessionOptions;
 use super::servers::split;
 
+/// What a server without a quorum answers to every word.
+pub(super) const NOT_SERVING: &str = "is not currently serving requests";
+
 /// How long a server may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 /// How much of an answer is read, in bytes: a server with ten thousand connections sends more, which is not

@@ -9,7 +9,7 @@ use treekeeper_core::model::cluster::{HOSTS_PATH, STATE_PATH};
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_zookeeper::{Acl, CreateMode, End, Error, ErrorCode, MultiRead, MultiWrite};
 
-use super::four_letters::{ask, hangs, listens};
+use super::four_letters::{NOT_SERVING, ask, hangs, listens};
 use super::servers::split;
 use super::session::Presence;
 use super::{Session, SessionOptions, ZkError};
@@ -51,6 +51,8 @@ pub enum ServerAnswer {
     Hanging,
     /// Nothing listens there.
     Absent,
+    /// It runs, and is not part of a quorum.
+    NotServing,
 }
 
 /// Whether a server has persistent watches.
@@ -76,6 +78,7 @@ pub async fn servers(options: &SessionOptions) -> Vec<(String, ServerAnswer)> {
         };
         match answer.as_deref().and_then(facts) {
             Some(facts) => ServerAnswer::Facts(facts),
+            None if answer.is_some_and(|answer| answer.contains(NOT_SERVING)) => ServerAnswer::NotServing,
             None if !listens(server).await => ServerAnswer::Absent,
             None if options.tls.is_none() && hangs(server).await => ServerAnswer::Hanging,
             None => ServerAnswer::Silent,

@@ -42,6 +42,10 @@ pub fn server(address: &str, answer: &ServerAnswer, tls: bool) -> Finding {
             let text = format!("{address} does not report its release (srvr)");
             return Finding::warning("server", text, fix);
         }
+        ServerAnswer::NotServing => {
+            let text = format!("{address} runs, and is not part of a quorum");
+            return Finding::warning("server", text, "start the missing servers, and check their logs");
+        }
         ServerAnswer::Hanging => {
             let text = format!("{address} takes connections and doesn't answer");
             let fix = "look into its log, restart it, or take it out of the connection string (--zookeeper)";

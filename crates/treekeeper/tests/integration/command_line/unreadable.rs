@@ -106,3 +106,18 @@ fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
     let sentence = state(&address)["sentence"].to_string();
     assert!(sentence.contains("/app/private"), "{sentence}");
 }
+
+#[test]
+fn an_unreadable_lock_is_unknown_and_an_unreadable_state_is_not_in_sync() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--rescan", "1s"]);
+    waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
+    wait(desk.session.client().set_acl(LOCK, &theirs(), -1)).unwrap();
+    let said = desk.treekeeper.stdout(&["status"]);
+    assert!(
+        said.contains("lock      unknown") && said.contains(LOCK),
+        "{said}"
+    );
+    wait(desk.session.client().set_acl("/treekeeper/state", &theirs(), -1)).unwrap();
+    waiting::wait("the daemon to notice", || state(&address)["state"] == "unknown");
+}

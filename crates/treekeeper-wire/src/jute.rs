@@ -7,6 +7,8 @@ use crate::message::{Acl, Data, Identity, Permissions, Stat};
 
 /// The fewest bytes of a string in a vector: its length.
 const STRING_BYTES_MIN: usize = 4;
+/// The most items that are reserved on the word of a peer.
+const RESERVED_MAX: usize = 1_024;
 /// The fewest bytes of an ACL entry: permissions and two lengths.
 const ACL_BYTES_MIN: usize = 12;
 /// Bytes of a stat.
@@ -27,6 +29,7 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
+    #[inline]
     pub(crate) fn int(&mut self) -> Result<i32, Malformed> {
         Ok(i32::from_be_bytes(self.array()?))
     }
@@ -54,7 +57,9 @@ impl<'a> Reader<'a> {
     /// Reads text; what is no UTF-8 is replaced, as the real server does.
     pub(crate) fn text(&mut self) -> Result<Option<String>, Malformed> {
         let bytes = self.bytes()?;
-        Ok(bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned()))
+        // The strict check is several times faster than the lossy one.
+        let text = |bytes| str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Into::into);
+        Ok(bytes.map(|bytes| text(bytes).into_owned()))
     }
 
     pub(crate) fn data(&mut self) -> Result<Data, Malformed> {
@@ -72,7 +77,11 @@ impl<'a> Reader<'a> {
     /// Reads texts, none of which may be null, nor the vector.
     pub(crate) fn texts(&mut self) -> Result<Vec<String>, Malformed> {
         let count = self.count(STRING_BYTES_MIN)?.ok_or(Malformed::Null)?;
-        (0..count).map(|_| self.text_not_null()).collect()
+        let mut texts = Vec::with_capacity(count.min(RESERVED_MAX));
+        for _ in 0..count {
+            texts.push(self.text_not_null()?);
+        }
+        Ok(texts)
     }
 
     /// Reads an ACL; nulls are empty, which no database accepts.
@@ -96,6 +105,7 @@ impl<'a> Reader<'a> {
         Ok(Identity { scheme, id })
     }
 
+    #[inline]
     pub(crate) fn stat(&mut self) -> Result<Stat, Malformed> {
         Ok(Stat {
             czxid: self.long()?,

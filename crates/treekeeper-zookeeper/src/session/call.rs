@@ -117,7 +117,7 @@ pub fn decode_answer(body: &[u8], operation: Operation, operations: usize) -> Re
 
 fn reads(body: &[u8], operations: usize) -> Result<Reads, Malformed> {
     let mut reads = Reads {
-        data: Vec::new(),
+        data: Vec::with_capacity(body.len()),
         results: Vec::with_capacity(operations),
     };
     for part in client::decode_multi(body).take(operations + 1) {
@@ -132,6 +132,7 @@ fn reads(body: &[u8], operations: usize) -> Result<Reads, Malformed> {
             _ => return Err(Malformed::Number),
         });
     }
+    reads.data.shrink_to_fit();
     (reads.results.len() == operations)
         .then_some(reads)
         .ok_or(Malformed::Length)

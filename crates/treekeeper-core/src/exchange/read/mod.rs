@@ -35,7 +35,7 @@ pub enum ReadMethod {
 pub struct ReadLimits {
     /// Reads per request: more gain nothing, fewer cost (docs/internals/performance.md).
     pub batch_reads_max: usize,
-    /// Requests in flight to a nearby server: more gain nothing.
+    /// Requests in flight to a nearby server, so that it has work while a reply is decoded.
     pub batches_in_flight_max: usize,
     /// Requests in flight to a distant server, where latency dominates.
     pub far_batches_in_flight_max: usize,
@@ -49,7 +49,7 @@ impl Default for ReadLimits {
     fn default() -> ReadLimits {
         ReadLimits {
             batch_reads_max: 1_000,
-            batches_in_flight_max: 2,
+            batches_in_flight_max: 4,
             far_batches_in_flight_max: 8,
             singles_in_flight_max: 64,
             chroot_bytes: 0,

@@ -13,6 +13,7 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
@@ -282,13 +283,24 @@ fn configuration(directory: &Path, port: u16, secure_port: u16, lines: &[String]
     )
 }
 
-/// Returns `count` different ports that are free now.
+/// Returns `count` ports that are free now and that this process has not handed out lately.
+///
+/// They lie below the kernel's ephemeral range, so that no other socket takes one while its server is stopped.
 fn free_ports(count: usize) -> Vec<u16> {
-    let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free loopback port");
-    // All are bound before the first is released.
-    let listeners: Vec<TcpListener> = (0..count).map(bind).collect();
-    let port = |listener: &TcpListener| listener.local_addr().expect("a bound address").port();
-    listeners.iter().map(port).collect()
+    const FIRST: u32 = 12_000;
+    const PORTS: u32 = 20_000;
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    // Test programs that run at the same time begin far apart.
+    let offset = std::process::id().wrapping_mul(7_919) % PORTS;
+    let candidates = (0..PORTS).map(|_| FIRST + (offset + TAKEN.fetch_add(1, Ordering::Relaxed)) % PORTS);
+    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
+    let ports: Vec<u16> = candidates
+        .map(|port| port as u16)
+        .filter(is_free)
+        .take(count)
+        .collect();
+    assert_eq!(ports.len(), count, "loopback has free ports");
+    ports
 }
 
 /// Sends the server a four-letter word; None while it doesn't serve.

@@ -84,7 +84,8 @@ struct Restored {
 
 impl Restored {
     fn start(members: usize) -> Restored {
-        let mut server = start(members);
+        // With a short `syncLimit`, a busy machine causes an election that breaks the writer's connection.
+        let mut server = Ensemble::start(members, &[], &["-Xmx256m".to_owned()]);
         let address = server.members[0].address();
         let mut connection = Connection::open(&address).expect("the server listens");
         let client = connection

@@ -131,7 +131,7 @@ fn the_script_for_tests_with_a_server_works() {
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     let tree = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(tree.starts_with("/bar\n"), "{tree}");
+    assert!(tree.lines().any(|line| line == "/queues"), "{tree}");
 }
 
 #[test]

@@ -198,6 +198,12 @@ codes! {
     OTHER_CLUSTER = "TK1017";
     /// Hosts are missing.
     MISSING_HOSTS = "TK1018";
+    /// The plan overwrites drift under `on_drift = "refuse"`.
+    DRIFT = "TK1019";
+    /// A daemon cannot back up what the plan overwrites.
+    NO_BACKUP = "TK1020";
+    /// A command of `[[before_sync]]` refused the plan.
+    BEFORE_SYNC = "TK1021";
     /// Whether it was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

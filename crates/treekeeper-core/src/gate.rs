@@ -13,7 +13,7 @@ use crate::model::cluster::{
 };
 use crate::model::protect::{Glob, ProtectedBy, Protection};
 use crate::model::remedy::{Lift, Remedy};
-use crate::model::{ClusterVersion, DataVersion, Grants, Intent, Revision, printable, utc};
+use crate::model::{ClusterVersion, DataVersion, Grants, Intent, Revision, ZnodePath, printable, utc};
 use crate::plan::{Nested, OverBudget, Unnamed};
 
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
@@ -135,6 +135,21 @@ pub enum Blocker {
     /// The plan deletes what no file names in top-level znodes that were never synced.
     #[error("{0}")]
     NotTakenOver(Unnamed),
+    /// The plan overwrites drift at these znodes, under `on_drift = "refuse"`.
+    #[error("the sync would overwrite drift at {}{}", _0.first().map(|it| printable(it.as_str())).unwrap_or_default(), others(_0.len().saturating_sub(1)))]
+    Drift(Vec<ZnodePath>),
+    /// A daemon cannot back up what the plan overwrites.
+    #[error("the sync would overwrite {znodes} znode{} that git cannot give back, and {why}", if *znodes == 1 { "" } else { "s" })]
+    NoBackup { znodes: usize, why: String },
+    /// A command of `[[before_sync]]` did not succeed.
+    #[error("the [[before_sync]] command {program} {how}")]
+    Vetoed {
+        program: String,
+        /// The end of a sentence about it.
+        how: String,
+        /// The end of what it printed, safe to print.
+        output: Vec<String>,
+    },
 }
 
 fn others(more: usize) -> String {
@@ -186,6 +201,9 @@ impl Blocker {
             Blocker::Pinned { .. } => Code::PINNED,
             Blocker::TooManyDeletes(_) => Code::DELETE_BUDGET,
             Blocker::NotTakenOver(_) => Code::NOT_TAKEN_OVER,
+            Blocker::Drift(_) => Code::DRIFT,
+            Blocker::NoBackup { .. } => Code::NO_BACKUP,
+            Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
@@ -219,6 +237,9 @@ impl Blocker {
             Blocker::Protected { protection, .. } => Lift::Protection(protection.protected_by),
             Blocker::TooManyDeletes(over) => Lift::DeleteBudget(over.allowance),
             Blocker::NotTakenOver(unnamed) => Lift::FirstSync(unnamed.roots.clone()),
+            Blocker::Drift(_) => Lift::Drift,
+            Blocker::NoBackup { .. } => Lift::Backup,
+            Blocker::Vetoed { .. } => Lift::Veto,
         }
         .into()
     }

@@ -80,6 +80,16 @@ pub fn count(world: &World, ending: Ending, receipt: &Receipt) {
         Ending::Failed => "outcome: failed",
         Ending::Unknown => "outcome: unknown",
     });
+    if let Some(backup) = receipt.backup.as_ref().filter(|_| ending == Ending::Applied) {
+        world.count(if backup.not_saved > 0 {
+            "not backed up"
+        } else {
+            "backed up"
+        });
+    }
+    if ending == Ending::Applied && receipt.plan.as_ref().is_some_and(|plan| !plan.left.is_empty()) {
+        world.count("drift kept");
+    }
     if ending == Ending::Applied && receipt.transactions > 1 {
         world.count("applied in batches");
     }

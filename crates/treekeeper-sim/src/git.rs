@@ -5,7 +5,7 @@ use std::sync::Arc;
 use treekeeper_core::exchange::Expected;
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{Rules, join_chunks, read_chunks};
-use treekeeper_core::model::Revision;
+use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::SourceFile;
 
@@ -81,7 +81,10 @@ impl Source<'_> {
         Ok(match chunks.and_then(|chunks| join_chunks(&chunks, rules)) {
             Some(joined) => Answer::Desired {
                 names,
-                desired: Box::new(joined.desired),
+                desired: Box::new(DesiredTree {
+                    ownership: rules.ownership.clone(),
+                    ..joined.desired
+                }),
                 protect: Vec::new(),
                 unread: Vec::new(),
             },

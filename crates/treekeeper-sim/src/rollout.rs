@@ -40,6 +40,7 @@ pub fn run(seed: u64) -> Result<Counts, Box<Violation>> {
         is_unprotected: Cell::new(false),
         daemons: Daemons::default(),
         setting: Setting {
+            data: Default::default(),
             locks: Vec::new(),
             session_timeout: SECOND,
             transaction_bytes_max: usize::MAX,

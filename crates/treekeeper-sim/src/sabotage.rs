@@ -98,11 +98,15 @@ pub enum Bug {
     TreeKept,
     /// A daemon drops every other report of what was written.
     ReportsDropped,
+    /// A backup that does not fit into the transaction of its plan is taken for written.
+    BackupNotAwaited,
+    /// A sync that was to keep drift overwrites it.
+    DriftOverwritten,
 }
 
 impl Bug {
     /// Every bug; each must be found.
-    pub const ALL: [Bug; 38] = [
+    pub const ALL: [Bug; 40] = [
         Bug::NoFence,
         Bug::NoHostsCheck,
         Bug::VersionFirst,
@@ -141,6 +145,8 @@ impl Bug {
         Bug::TwoLeaders,
         Bug::TreeKept,
         Bug::ReportsDropped,
+        Bug::BackupNotAwaited,
+        Bug::DriftOverwritten,
     ];
 }
 
@@ -225,6 +231,9 @@ impl Tampering {
         let all = commitment.transactions();
         let (head, changes) = (all[index].head.len(), all[index].changes.len());
         match bug {
+            Bug::BackupNotAwaited if commitment.plan().changes.is_empty() => {
+                writes.retain(|write| !path_of(write).starts_with("/treekeeper/backups/"))
+            }
             Bug::NoFence => writes.retain(|write| !is_of_a_candidate(write)),
             Bug::NoHostsCheck | Bug::StopOverwritten => {
                 at_any_version(&mut writes, |path| path == HOSTS_PATH)
@@ -234,6 +243,7 @@ impl Tampering {
             Bug::VersionFirst if index == 0 && all.len() > 1 => {
                 name_the_end(&mut writes, &all[all.len() - 1])
             }
+            Bug::NoMarker if commitment.plan().changes.is_empty() => {}
             Bug::NoMarker if index == 0 && all.len() > 1 => return None,
             Bug::NoMarker if all.len() > 1 => expect_no_marker(&mut writes, &all[0]),
             Bug::DeletesFromTheRoot => reverse_deletes(&mut writes[head..head + changes]),

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use crate::checker::DataRules;
 use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
@@ -61,7 +62,12 @@ fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Vi
         ..Daemons::default()
     };
     roll_out(&mut setting, seed);
-    let mut checker = Checker::new(repository.clone(), root, setting.transaction_bytes_max);
+    setting.data = DataRules {
+        has_ownership: seed % 5 == 1,
+        is_store_small: seed % 7 == 2,
+    };
+    let mut checker =
+        Checker::new(repository.clone(), root, setting.transaction_bytes_max).with_data_rules(setting.data);
     checker.limit_deploys(setting.parallel_max);
     let world = World::new(random, checker, tracing);
     world.with(|inner| inner.request_bytes_max = setting.request_bytes_max);
@@ -132,6 +138,7 @@ fn setting(random: &mut Random, options: &Options) -> (Setting, Rates) {
         has_two_directories: random.below(10) == 0,
         hosts: HostRules::default(),
         parallel_max: None,
+        data: DataRules::default(),
         bug: options.bug,
     };
     let rates = match random.below(4) {

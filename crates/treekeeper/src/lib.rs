@@ -15,6 +15,7 @@ pub mod git;
 pub mod http;
 #[cfg(feature = "serve")]
 pub mod notifier;
+mod program;
 pub mod progress;
 #[cfg(feature = "serve")]
 pub mod server;

@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use crate::model::{LiveNode, LiveTree, Subtrees, Tree, ZnodePath, Zxid};
+use crate::model::{LiveNode, LiveTree, Ownership, Subtrees, Tree, ZnodePath, Zxid};
 use crate::operation::Scope;
 
 /// Written znodes that are remembered one by one: reading more of them costs as much as reading everything.
@@ -31,6 +31,8 @@ pub struct TreeCache {
     generation: u64,
     /// The latest transaction that has written something in it.
     zxid: Option<Zxid>,
+    /// Of an ignored znode only its existence is known, and nothing of its children.
+    ignored: Ownership,
 }
 
 /// What must be read before the cache has an answer.
@@ -49,6 +51,7 @@ impl Default for TreeCache {
             reading: BTreeSet::new(),
             generation: 0,
             zxid: None,
+            ignored: Ownership::default(),
         }
     }
 }
@@ -56,6 +59,9 @@ impl Default for TreeCache {
 impl TreeCache {
     /// Notes that a znode was created, written or deleted.
     pub fn wrote(&mut self, path: ZnodePath) {
+        if self.ignored.has_ignores() && path.parent().is_some_and(|parent| self.ignored.ignores(&parent)) {
+            return;
+        }
         if self.written.len() >= WRITTEN_MAX {
             return self.forget();
         }
@@ -83,6 +89,10 @@ impl TreeCache {
     /// Returns what to read for an answer about `scope`, whose subtrees are watched from before this on. Every report that
     /// has arrived must have been noted.
     pub fn missing(&mut self, scope: &Scope) -> Missing {
+        if scope.ignored != self.ignored {
+            self.forget();
+            self.ignored = scope.ignored.clone();
+        }
         let mut subtrees = self.known.lacking(&scope.subtrees);
         let mut unknown = Subtrees::default();
         unknown.extend(subtrees.iter().cloned());
@@ -94,7 +104,7 @@ impl TreeCache {
         subtrees.sort_unstable();
         subtrees.dedup();
         Missing {
-            scope: Scope { subtrees, nodes },
+            scope: Scope::new(subtrees, nodes).ignoring(&self.ignored),
             generation: self.generation,
         }
     }
@@ -112,10 +122,15 @@ impl TreeCache {
             self.zxid = self.zxid.max(Some(node.mzxid));
             is_all_read &= !node.is_unread();
         }
-        let Scope { subtrees, nodes } = missing.scope;
+        let Scope { subtrees, nodes, .. } = missing.scope;
         // Parents come before their children.
         for path in nodes {
-            if !self.put(&path, read) && self.known.covers(&path) {
+            let is_settled = self.put(&path, read);
+            if self.ignored.ignores(&path) {
+                if let Some(id) = self.tree.find(&path) {
+                    *self.tree.content_mut(id) = LiveNode::unread();
+                }
+            } else if !is_settled && self.known.covers(&path) {
                 self.written.insert(path);
             }
         }
@@ -125,7 +140,7 @@ impl TreeCache {
             if is_all_read
                 || read
                     .find(&path)
-                    .is_none_or(|top| read.unread_from(top).next().is_none())
+                    .is_none_or(|top| !read.has_denied(top, &self.ignored))
             {
                 self.known.insert(path);
             }

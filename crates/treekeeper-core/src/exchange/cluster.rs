@@ -8,7 +8,7 @@ use crate::model::cluster::{
     ClusterReading, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH, STATE_PATH,
     StateReading,
 };
-use crate::model::history::{self, HISTORY_PATH};
+use crate::model::history::{self, EDITS_PATH, HISTORY_PATH};
 use crate::model::links::{self, Known, LinkError};
 use crate::model::secret::{MASK, without_secrets};
 use crate::model::{
@@ -45,6 +45,7 @@ struct OwnNodes {
     state: StateReading,
     roots: Option<(SharedBytes, crate::model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
+    edits: Option<BTreeSet<u64>>,
     fleet: Option<Fleet>,
     denied: Vec<ZnodePath>,
     is_state_gone: bool,
@@ -112,7 +113,7 @@ impl ReadCluster {
             Read::Data(ZnodePath::fixed(ROOTS_PATH)),
         ];
         if self.depth != Depth::Versions {
-            reads.push(Read::Children(ZnodePath::fixed(HISTORY_PATH)));
+            reads.extend([HISTORY_PATH, EDITS_PATH].map(|ring| Read::Children(ZnodePath::fixed(ring))));
         }
         reads
     }
@@ -184,10 +185,10 @@ impl ReadCluster {
         }
         self.own.names.sort();
         self.stage = Stage::Hosts;
-        let mut scope = Scope {
-            subtrees: Vec::new(),
-            nodes: self.own.names.iter().map(|name| self.host(name)).collect(),
-        };
+        let mut scope = Scope::new(
+            Vec::new(),
+            self.own.names.iter().map(|name| self.host(name)).collect(),
+        );
         if self.reads_fleet() {
             scope.subtrees.push(ZnodePath::fixed(ROSTER_PATH));
             scope.nodes.push(ZnodePath::fixed(ROLLOUT_PATH));
@@ -292,6 +293,7 @@ impl ReadCluster {
             state: own.state,
             fleet: own.fleet,
             history: own.history,
+            edits: own.edits,
             denied: own.denied,
             is_state_gone: own.is_state_gone,
             is_history_gone: own.is_history_gone,
@@ -315,6 +317,8 @@ impl OwnNodes {
     fn take(&mut self, read: &Read, found: Found, hosts: &HostsPath) -> Result<(), Fault> {
         let path = read.path().as_str();
         let is_hosts = read.path() == hosts.path();
+        let numbers =
+            |names: &[String]| Some(names.iter().filter_map(|name| history::number(name)).collect());
         match (path, found) {
             ("/", Found::Absent) => return Err(Fault::NoChroot),
             // Only the existence of the chroot's root matters, not whether it is readable.
@@ -331,9 +335,10 @@ impl OwnNodes {
                 self.state = StateReading::new(&data, stat.data_version(), Zxid(stat.czxid));
             }
             (ROOTS_PATH, Found::Data(data, stat)) => self.roots = Some((data, stat.data_version())),
-            (HISTORY_PATH, Found::Children(names)) => {
-                self.history = Some(names.iter().filter_map(|name| history::number(name)).collect());
-            }
+            (HISTORY_PATH, Found::Children(names)) => self.history = numbers(&names),
+            (EDITS_PATH, Found::Children(names)) => self.edits = numbers(&names),
+            // No sync depends on that ring.
+            (EDITS_PATH, Found::Refused(OpFault::NoAuth)) => {}
             (_, Found::Refused(cause)) => return Err(Fault::refused(read.action(), path, cause)),
             (_, other) => return Err(Fault::unexpected(read.action(), path, &other)),
         }

@@ -39,10 +39,7 @@ impl ReadBack {
         }
         self.reading = begin..end;
         let changes = self.plan.changes[begin..end].iter();
-        let scope = Scope {
-            subtrees: Vec::new(),
-            nodes: changes.map(|change| change.path().clone()).collect(),
-        };
+        let scope = Scope::new(Vec::new(), changes.map(|change| change.path().clone()).collect());
         Step::Observe(scope, Need::Must)
     }
 

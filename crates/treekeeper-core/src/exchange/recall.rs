@@ -22,7 +22,7 @@ pub fn recall<E: Exchange>(
                 let found = reads.iter().map(|read| found(read, live, known));
                 Heard::Found(found.collect::<Option<_>>()?)
             }
-            Step::Observe(Scope { subtrees, nodes }, _)
+            Step::Observe(Scope { subtrees, nodes, .. }, _)
                 if subtrees.iter().chain(&nodes).all(|path| is_known(path, known)) =>
             {
                 Heard::Tree(Box::new(live.clone()))

@@ -280,10 +280,7 @@ fn exchanges_hold_what_they_rest_on() {
 
 #[test]
 fn a_reader_is_finished_when_all_is_read_and_every_guess_decided() {
-    let scope = crate::operation::Scope {
-        subtrees: vec![path("/a")],
-        nodes: Vec::new(),
-    };
+    let scope = crate::operation::Scope::new(vec![path("/a")], Vec::new());
     let reader = || {
         let tree = Tree::new(LiveNode::unread());
         TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default())

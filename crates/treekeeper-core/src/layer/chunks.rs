@@ -137,6 +137,7 @@ pub fn join_chunks(files: &[ChunkedFile], rules: &Rules) -> Option<Evaluated> {
             tree,
             roots: Arc::new(roots),
             mounted: Vec::new(),
+            ownership: Default::default(),
         },
         steps: files.iter().map(steps).collect(),
     })

@@ -46,6 +46,7 @@ pub(super) fn finish(
                 tree,
                 roots: Arc::new(roots),
                 mounted: Vec::new(),
+                ownership: Default::default(),
             },
             live_parents,
         })

@@ -76,6 +76,8 @@ pub struct Rules {
     pub layers: Layers,
     /// The files that values of properties name.
     pub files: FileValues,
+    /// What the configuration leaves to applications, beside the repository's own rules.
+    pub ownership: crate::model::Ownership,
 }
 
 /// What files desire together.
@@ -102,7 +104,11 @@ pub struct Graft {
 /// nothing else.
 pub fn read(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, Vec<Diagnostic>) {
     let (evaluated, diagnostics) = read_counting(files, rules);
-    (evaluated.map(|evaluated| evaluated.desired), diagnostics)
+    let desired = evaluated.map(|evaluated| DesiredTree {
+        ownership: rules.ownership.clone(),
+        ..evaluated.desired
+    });
+    (desired, diagnostics)
 }
 
 /// Returns what the texts of `files` desire together.

@@ -44,3 +44,27 @@ impl Bump {
         }
     }
 }
+
+/// What a sync does with drift.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum OnDrift {
+    /// It makes the entire tree match the commit.
+    #[default]
+    Overwrite,
+    /// It writes only the znodes that differ between the deployed commit and the new one.
+    Keep,
+    /// It is refused if it would overwrite any.
+    Refuse,
+}
+
+impl OnDrift {
+    /// Returns the word for it in configurations and saved plans.
+    pub fn word(self) -> &'static str {
+        match self {
+            OnDrift::Overwrite => "overwrite",
+            OnDrift::Keep => "keep",
+            OnDrift::Refuse => "refuse",
+        }
+    }
+}

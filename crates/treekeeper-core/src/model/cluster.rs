@@ -22,7 +22,7 @@ pub use lock_style::LockStyle;
 pub use meaning::Meaning;
 pub use roots::RootNames;
 pub use state::{
-    ClusterState, KeptGrants, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateReading,
+    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateReading,
 };
 pub use stop::{ERRORS_SHOWN_MAX, FailingHost, StopNote};
 
@@ -154,6 +154,8 @@ pub struct ClusterReading {
     pub fleet: Option<Fleet>,
     /// The numbers of the entries below [`super::history::HISTORY_PATH`]; `None` if it isn't there or was not looked at.
     pub history: Option<BTreeSet<u64>>,
+    /// The same of [`super::history::EDITS_PATH`], or `None` if that may not be read.
+    pub edits: Option<BTreeSet<u64>>,
     /// What may not be read, if that was left out.
     pub denied: Vec<ZnodePath>,
     /// Whether somebody has removed the state: what was written with it is still there.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ChunkBuilder, NodeId, SharedBytes, Tree, ZnodePath};
+use super::{ChunkBuilder, NodeId, Ownership, SharedBytes, Tree, ZnodePath};
 
 /// What treekeeper may do at a top-level node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -36,6 +36,8 @@ pub struct DesiredTree {
     pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     /// The subtrees whose data are compared byte by byte, sorted by path.
     pub mounted: Vec<Mounted>,
+    /// What belongs to applications, whatever `tree` has there.
+    pub ownership: Ownership,
 }
 
 /// A subtree that is made of files as they are.
@@ -139,6 +141,7 @@ mod tests {
             let all = SharedBytes::from(text.as_bytes());
             let nodes = [all.part(0, 1), all.part(1, 9)].map(|data| DesiredNode { data });
             DesiredTree {
+                ownership: Default::default(),
                 tree: Tree::of_children(DesiredNode::default(), &[("a", 0), ("b", 0)], nodes).unwrap(),
                 roots: Arc::default(),
                 mounted: Vec::new(),

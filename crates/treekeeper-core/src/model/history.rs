@@ -11,7 +11,10 @@ use super::printable;
 
 /// Where the entries are, one a znode, named by its number.
 pub const HISTORY_PATH: &str = "/treekeeper/history";
-/// How many entries are kept.
+/// A second ring with the same numbering, for what deploys no commit, so that it pushes no deployment out. It also has
+/// the entries of operations that wrote a backup and were interrupted.
+pub const EDITS_PATH: &str = "/treekeeper/edits";
+/// How many entries each ring keeps.
 pub const HISTORY_MAX: usize = 100;
 /// The only schema of an entry that this release writes and reads.
 pub const HISTORY_SCHEMA: u32 = 1;
@@ -22,7 +25,7 @@ const DIGITS: usize = 10;
 /// Digits of the largest number that is taken for one of ours.
 const DIGITS_MAX: usize = 18;
 
-/// What kind of sync deployed.
+/// What kind of operation wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -34,6 +37,11 @@ pub enum Kind {
     Forced,
     /// `rollback`.
     Rollback,
+    /// A daemon reverted drift.
+    Heal,
+    /// `import`, `set` or `ln`.
+    Edit,
+    Restore,
 }
 
 impl Kind {
@@ -44,7 +52,15 @@ impl Kind {
             Kind::Repair => "repair",
             Kind::Forced => "forced",
             Kind::Rollback => "rollback",
+            Kind::Heal => "heal",
+            Kind::Edit => "edit",
+            Kind::Restore => "restore",
         }
+    }
+
+    /// Returns whether it deploys a commit.
+    pub fn is_deployment(self) -> bool {
+        matches!(self, Kind::Sync | Kind::Forced | Kind::Rollback)
     }
 }
 
@@ -53,7 +69,7 @@ impl Kind {
 pub struct Entry {
     /// [`HISTORY_SCHEMA`].
     pub schema: u32,
-    /// The commit that was deployed.
+    /// The commit that was deployed; empty for an edit of a cluster without one.
     pub commit: String,
     /// What `/hosts` said before, as `status` shows versions.
     pub from: Option<String>,
@@ -77,6 +93,16 @@ pub struct Entry {
     /// When it asked for the lock, in milliseconds since 1970 by the server's clock.
     #[serde(default)]
     pub locked_ms: i64,
+    /// How many znodes it backed up.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub saved: usize,
+    /// Whether it has written its backup and has not finished; the counts are then what it had planned.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 impl Entry {
@@ -240,6 +266,8 @@ mod tests {
     #[test]
     fn durations_never_mix_two_clocks() {
         let mut entry = Entry {
+            interrupted: Default::default(),
+            saved: Default::default(),
             schema: HISTORY_SCHEMA,
             commit: "c".to_owned(),
             from: None,

@@ -1,6 +1,6 @@
 //! Live znodes as they were read.
 
-use super::{DataVersion, NodeId, SharedBytes, Tree, Zxid};
+use super::{DataVersion, NodeId, Ownership, SharedBytes, Tree, Zxid};
 
 /// A live znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +42,11 @@ impl LiveNode {
 pub type LiveTree = Tree<LiveNode>;
 
 impl LiveTree {
+    /// Returns whether a znode at or below `start` is unread although it is not ignored.
+    pub fn has_denied(&self, start: NodeId, ignored: &Ownership) -> bool {
+        self.unread_from(start).any(|id| !ignored.ignores(&self.path(id)))
+    }
+
     /// Returns `start` and what is below it, as far as it was not read; the root is left out.
     pub fn unread_from(&self, start: NodeId) -> impl Iterator<Item = NodeId> + '_ {
         let is_unread = |id: &NodeId| *id != self.root() && self.content(*id).is_unread();

@@ -2,6 +2,8 @@
 //!
 //! Floor 0. Nothing here decides anything; no room above is imported.
 
+pub mod acl;
+pub mod backup;
 mod choices;
 pub mod cluster;
 mod codec;
@@ -19,6 +21,7 @@ pub mod lock_queue;
 mod mount;
 pub mod order;
 mod outline;
+mod ownership;
 mod path;
 pub mod pauses;
 mod printable;
@@ -35,7 +38,7 @@ mod tree;
 mod value;
 mod version;
 
-pub use choices::{Bump, Overlay};
+pub use choices::{Bump, OnDrift, Overlay};
 pub(crate) use codec::json;
 pub use codec::{EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, json_value, write_json};
 pub use data::{NodeData, Properties};
@@ -48,6 +51,7 @@ pub use live::{LiveNode, LiveTree};
 pub(crate) use mount::RUN_TIME_ROOTS;
 pub use mount::{Layout, Mount, NODE_DATA_FILE, Separator, run_time_root};
 pub use outline::{of_outline, to_outline};
+pub use ownership::{Lookup, Ownership, OwnershipRule, RuleSource, Share};
 pub use path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
 pub use printable::{printable, printable_json, quoted, unprintable};
 pub use redaction::{Redaction, is_redacted};

@@ -264,6 +264,11 @@ impl FilePattern {
         })
     }
 
+    /// Returns the glob of what it matches, from the top of the mount on.
+    pub(super) fn glob(&self) -> &Glob {
+        &self.glob
+    }
+
     fn matches(&self, file: &str) -> bool {
         self.glob.matches_names(file.split('/'))
     }

@@ -25,6 +25,9 @@ pub enum What {
     Sync {
         /// Overrides ALL STOP and hosts that have not converged.
         force: bool,
+        /// Overwrites drift without backing it up.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        no_backup: bool,
     },
     /// Raises ALL STOP.
     Stop,
@@ -76,7 +79,16 @@ impl fmt::Display for What {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let force = |force: &bool| if *force { " by force" } else { "" };
         let text = match self {
-            What::Sync { force: by_force } => format!("sync{}", force(by_force)),
+            What::Sync {
+                force: by_force,
+                no_backup,
+            } => {
+                format!(
+                    "sync{}{}",
+                    force(by_force),
+                    if *no_backup { " without a backup" } else { "" }
+                )
+            }
             What::Stop => "stop".to_owned(),
             What::Resume { version: None, .. } => "resume".to_owned(),
             What::Resume {
@@ -112,7 +124,10 @@ mod tests {
         let until = Timestamp::from_second(1_767_323_045).unwrap();
         let path = Some(ZnodePath::fixed("/app"));
         let orders = [
-            What::Sync { force: true },
+            What::Sync {
+                force: true,
+                no_backup: false,
+            },
             What::Pause(Hold::Heal {
                 path: path.clone(),
                 until,

@@ -1,5 +1,8 @@
 //! What people hold for a while: it is kept in the cluster, so that every daemon respects it, and ends by itself.
 
+use std::collections::BTreeSet;
+use std::iter;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -118,6 +121,46 @@ impl Pauses {
         let mut pauses: Vec<Pause> = others.cloned().collect();
         pauses.push(pause);
         Pauses { pauses }
+    }
+
+    /// Returns them with the healing of `paths` paused like `pause`, beside any longer pause of the same path.
+    ///
+    /// Where there are too many paths, their ancestors are paused instead.
+    pub fn with_healing_of(&self, paths: &[ZnodePath], pause: &Pause) -> Pauses {
+        let mut pauses: Vec<Pause> = self.lasting(pause.at).cloned().collect();
+        let room = (PAUSES_MAX.saturating_sub(pauses.len()) / 2).max(1);
+        let mut paths: BTreeSet<ZnodePath> = paths.iter().cloned().collect();
+        let all = paths.clone();
+        paths.retain(|path| !iter::successors(path.parent(), ZnodePath::parent).any(|it| all.contains(&it)));
+        while paths.len() > room {
+            let deepest = paths.iter().map(|path| path.names().count()).max();
+            let lifted = |path: ZnodePath| {
+                path.parent()
+                    .filter(|_| Some(path.names().count()) == deepest)
+                    .unwrap_or(path)
+            };
+            paths = paths.into_iter().map(lifted).collect();
+        }
+        let until = pause.hold.until().unwrap_or(pause.at);
+        pauses.extend(paths.into_iter().map(|path| Pause {
+            hold: Hold::Heal {
+                path: Some(path).filter(|path| !path.is_root()),
+                until,
+            },
+            ..pause.clone()
+        }));
+        Pauses { pauses }
+    }
+
+    /// Returns them without those that were added like `pause`.
+    pub fn without(&self, pause: &Pause) -> Pauses {
+        let others = self
+            .pauses
+            .iter()
+            .filter(|it| (it.at, &it.by) != (pause.at, &pause.by));
+        Pauses {
+            pauses: others.cloned().collect(),
+        }
     }
 
     /// Returns how many are kept.

@@ -13,7 +13,7 @@ pub const GLOB_BYTES_MAX: usize = 1_024;
 /// Bytes of all globs of a list: the state holds them, and is written with every batch.
 pub const LIST_BYTES_MAX: usize = 16 * 1_024;
 /// The name that matches any number of names, also none.
-const ANY_DEPTH: &str = "**";
+pub(super) const ANY_DEPTH: &str = "**";
 
 /// A pattern of paths: `*` matches any characters within one name, `**` any number of names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,7 +98,7 @@ fn pass_over(parts: &[&str], reached: &mut [bool]) {
 }
 
 /// Matches one name; every `*` is tried as short as possible first, and the last one grows.
-fn name_matches(pattern: &[u8], name: &[u8]) -> bool {
+pub(super) fn name_matches(pattern: &[u8], name: &[u8]) -> bool {
     let (mut at, mut from) = (0, 0);
     let mut star: Option<(usize, usize)> = None;
     while from < name.len() {

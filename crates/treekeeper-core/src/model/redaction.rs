@@ -92,8 +92,7 @@ impl Redaction {
         }
         DesiredTree {
             tree,
-            roots: desired.roots.clone(),
-            mounted: desired.mounted.clone(),
+            ..desired.clone()
         }
     }
 

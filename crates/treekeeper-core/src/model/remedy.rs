@@ -60,6 +60,12 @@ pub enum Lift {
     DeleteBudget(usize),
     /// The first sync of these top-level znodes, which hold what no file names.
     FirstSync(Vec<ZnodePath>),
+    /// Drift under `on_drift = "refuse"`.
+    Drift,
+    /// A backup that a daemon cannot make.
+    Backup,
+    /// A command of `[[before_sync]]`.
+    Veto,
 }
 
 /// To do the same again, and what comes before it.

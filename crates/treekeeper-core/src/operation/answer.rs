@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use super::{Denial, Failure, LockHeld};
-use crate::gate::Relation;
+use super::{Denial, Failure, LockHeld, Store};
+use crate::gate::{Blocker, Relation};
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
 use crate::model::remedy::{Again, Fix, Look, Remedy};
@@ -48,6 +48,10 @@ pub enum Answer {
     Lock(LockAnswer),
     /// To `Observe`: ancestors of what was asked for are there without their data or other children.
     Observed(Box<LiveTree>),
+    /// To `Approve`, if a command refuses.
+    Vetoed(Blocker),
+    /// To `ReadStore`; the error says why no backup can be made.
+    Store(Result<Store, String>),
     /// To `Commit`.
     Commit(CommitAnswer),
     /// To `CheckOnServer`.

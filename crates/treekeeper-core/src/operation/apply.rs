@@ -17,58 +17,67 @@ use crate::plan::{self, Plan, Unnamed};
 
 impl Operation {
     /// Takes the plan: shows it, finds it empty, or begins to apply it.
-    pub(super) fn planned(&mut self, plan: Arc<Plan>, now: Timestamp) -> Request {
+    pub(super) fn planned(&mut self, plan: Arc<Plan>, drift: Option<Blocker>, now: Timestamp) -> Request {
         self.plan = Some(plan.clone());
+        self.attempt.is_permitted = false;
         if self.last_look {
             return self.looked_last();
         }
-        if self.options.mode == Mode::Apply && self.options.policy.intent == Intent::Rollback {
+        let is_announced = self.options.policy.intent == Intent::Rollback || self.restored().is_some();
+        if self.options.mode == Mode::Apply && is_announced {
             let batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
             self.said.events.push(Event::Planned(plan.clone(), batches));
         }
-        let mut deletions = protected(&plan);
-        deletions.extend(self.losses(&plan));
+        let mut blockers = protected(&plan);
+        blockers.extend(self.losses(&plan));
+        blockers.extend(drift);
+        blockers.extend(self.judge_backup());
         match self.options.mode {
             Mode::Plan => {
-                self.receipt.blockers.extend(deletions);
-                return self.end_planned(now);
+                self.receipt.blockers.extend(blockers);
+                self.end_planned(now)
             }
-            Mode::DryRun | Mode::Apply if !deletions.is_empty() => return self.refuse(deletions),
-            Mode::DryRun => return self.end_planned(now),
-            Mode::Apply => {}
+            Mode::DryRun | Mode::Apply if !blockers.is_empty() => self.refuse(blockers),
+            Mode::DryRun => self.end_planned(now),
+            Mode::Apply => self.approve(&plan),
         }
-        match self.assemble(&plan, now) {
-            Err(failure) => self.fail(failure),
-            Ok(commitment) if commitment.transactions().is_empty() => {
-                // What an earlier plan would have sent is not reported: another client has done it.
-                self.receipt.transactions = 0;
-                self.receipt.batches.clear();
-                self.end(Outcome::Applied)
-            }
-            Ok(commitment) => {
-                self.receipt.transactions = commitment.transactions().len();
-                self.receipt.batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
-                // A denial in the middle of batches would leave a part; a single transaction is refused
-                // entirely.
-                let several = commitment.transactions().len() > 1;
-                let commitment = Arc::new(commitment);
-                self.attempt.commitment = Some(Arc::clone(&commitment));
-                if several {
-                    self.ask(Stage::CheckingAccess, Request::CheckAccess(plan))
-                } else {
-                    self.ask(Stage::Committing, Request::Commit(commitment))
-                }
-            }
+    }
+
+    /// Sends the plan with its backup, or first the backup alone if they do not fit into one transaction.
+    pub(super) fn send_plan(&mut self) -> Request {
+        let (plan, now) = (self.plan.clone().unwrap_or_default(), self.clock.now);
+        let with_backup = (!self.backup.ops.is_empty() && self.is_backup_small())
+            .then(|| self.assemble(&plan, &self.backup.ops, now).ok())
+            .flatten()
+            .filter(|commitment| commitment.transactions().len() == 1);
+        let writes_ahead = with_backup.is_none() && !self.backup.ops.is_empty();
+        let commitment = match with_backup.map_or_else(|| self.assemble(&plan, &[], now), Ok) {
+            Ok(commitment) => commitment,
+            Err(failure) => return self.fail(failure),
+        };
+        self.receipt.transactions = commitment.transactions().len();
+        if commitment.transactions().is_empty() {
+            // What an earlier plan would have sent is not reported: another client has done it.
+            self.receipt.batches.clear();
+            return self.end(Outcome::Applied);
         }
+        self.receipt.batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
+        // A denial in the middle of batches would leave a part; a single transaction is refused entirely.
+        let several = writes_ahead || commitment.transactions().len() > 1;
+        let mut acls = self.backup.acls.clone();
+        acls.extend(self.restored_acls(&plan));
+        let commitment = Arc::new(commitment.with_acls(acls));
+        self.attempt.commitment = (!writes_ahead).then_some(commitment);
+        if several && !self.attempt.is_permitted {
+            return self.ask(Stage::CheckingAccess, Request::CheckAccess(plan));
+        }
+        self.access_checked(Vec::new())
     }
 
     /// Ends with the plan shown, how many transactions it would take counted.
     fn end_planned(&mut self, now: Timestamp) -> Request {
         let plan = self.plan.clone().unwrap_or_default();
-        // Files that are read in another way can't be compared with what was deployed.
-        let is_comparable =
-            matches!(self.goal, Goal::Sync) && !self.cluster.state.is_applying() && !self.is_other_meaning();
-        self.receipt.deployed = self.cluster.deployed().filter(|_| is_comparable);
+        self.receipt.origins = self.origins(&plan);
         self.receipt.needs_repair =
             self.options.mode == Mode::Plan && !plan.is_empty() && self.ends_at_once();
         let limits = self.context.batch_limits.clone();
@@ -114,9 +123,11 @@ impl Operation {
     }
 
     pub(super) fn access_checked(&mut self, denied: Vec<Denial>) -> Request {
-        match self.attempt.commitment.clone().filter(|_| denied.is_empty()) {
+        self.attempt.is_permitted = denied.is_empty();
+        match self.attempt.commitment.clone() {
+            _ if !denied.is_empty() => self.refuse_denied(denied),
             Some(commitment) => self.ask(Stage::Committing, Request::Commit(commitment)),
-            None => self.refuse_denied(denied),
+            None => self.write_ahead(),
         }
     }
 
@@ -156,6 +167,7 @@ impl Operation {
     pub(super) fn applied(&mut self) -> Request {
         self.receipt.outcome = Outcome::Applied;
         self.candidates.clear();
+        self.note_applied_backup();
         let plan = self.plan.clone().unwrap_or_default();
         if plan.changes.is_empty() {
             return self.finish();
@@ -179,7 +191,7 @@ impl Operation {
         if operation < self.candidates.len() && matches!(cause, OpFault::NoNode | OpFault::BadVersion) {
             return self.lock_lost();
         }
-        if self.is_undeletable(transaction, operation) {
+        if self.is_undeletable(transaction, operation) || self.is_backup_refused(&place, &cause) {
             return match self.overtaken(place.as_str()) {
                 Some(request) => request,
                 None => self.read_in_lock(),

@@ -1,6 +1,7 @@
 //! How an operation begins: everything that it will come to know is unknown.
 
-use super::deployed::Deployed;
+use super::backup::BackingUp;
+use super::earlier::Earlier;
 use super::{
     Attempt, Clock, Context, EditOptions, Files, Goal, Mode, Operation, Receipt, Resolved, Said, Stage,
     SyncOptions,
@@ -46,7 +47,8 @@ impl Operation {
             candidates: Vec::new(),
             plan: None,
             attempt: Attempt::default(),
-            deployed: Deployed::default(),
+            earlier: Earlier::default(),
+            backup: BackingUp::default(),
             last_look: false,
             redaction: None,
             applying: None,

@@ -3,9 +3,11 @@
 //! Only this module builds them, and puts the fence before each; what they mean on the wire is `exchange`'s
 //! business.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::model::acl::Acl;
 use crate::model::{DataVersion, ZnodePath};
 use crate::plan::{Change, Plan};
 
@@ -39,9 +41,20 @@ pub struct Commitment {
     plan: Arc<Plan>,
     transactions: Vec<Transaction>,
     in_flight_max: usize,
+    acls: BTreeMap<ZnodePath, Acl>,
 }
 
 impl Op {
+    /// Returns the creation of one of our own directories.
+    pub(super) fn create_empty(path: &'static str) -> Op {
+        Op::Create(ZnodePath::fixed(path), b"{}".to_vec())
+    }
+
+    /// Returns the deletion of a node at any data version.
+    pub(super) fn delete_any(path: ZnodePath) -> Op {
+        Op::Delete(path, DataVersion(-1))
+    }
+
     /// Returns the node that it is about.
     pub fn path(&self) -> &ZnodePath {
         match self {
@@ -90,7 +103,19 @@ impl Commitment {
             plan,
             transactions,
             in_flight_max,
+            acls: BTreeMap::new(),
         }
+    }
+
+    /// Returns it with ACLs that were saved, or that a backup must have.
+    pub(super) fn with_acls(self, acls: BTreeMap<ZnodePath, Acl>) -> Commitment {
+        Commitment { acls, ..self }
+    }
+
+    /// Returns the znodes that are created with a given ACL instead of the usual one. A znode among them that the plan
+    /// changes gets its ACL first, unless its own allows no more.
+    pub fn acls(&self) -> &BTreeMap<ZnodePath, Acl> {
+        &self.acls
     }
 
     /// Returns the plan that the changes index.

@@ -48,6 +48,7 @@ pub(super) fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failu
             Ok(plan::diff(&graft.desired, live, &diff_options))
         }
         Edit::Properties(changes) => with_properties(&options.base, changes, live),
+        Edit::Restore(originals) => super::restore::plan(originals, live),
         Edit::Bytes(data) => {
             let node = readable(&options.base, live)?;
             Ok(with_data(&options.base, node, data.clone(), node.data == *data))
@@ -61,21 +62,22 @@ pub(super) fn scope(options: &EditOptions) -> Scope {
         Edit::Tree(graft, _) => {
             let tree = &graft.desired.tree;
             let children = tree.children(tree.root());
-            Scope {
-                subtrees: children
+            Scope::new(
+                children
                     .map(|child| options.base.join(tree.name(child)))
                     .collect(),
-                nodes: vec![options.base.clone()],
-            }
+                vec![options.base.clone()],
+            )
         }
-        Edit::Properties(_) | Edit::Bytes(_) => Scope {
-            subtrees: Vec::new(),
+        Edit::Restore(originals) => super::restore::scope(originals),
+        Edit::Properties(_) | Edit::Bytes(_) => Scope::new(
+            Vec::new(),
             // What is beside a `hosts` says whether it is another cluster's.
-            nodes: [options.base.clone()]
+            [options.base.clone()]
                 .into_iter()
                 .chain(beside_hosts(&options.base))
                 .collect(),
-        },
+        ),
     }
 }
 

@@ -1,10 +1,13 @@
-//! The history's entry of a sync: what it says, and which older ones fall out with it.
+//! The history's entry of an operation: its number, what it says, and which older ones fall out with it.
 //!
-//! It is part of the transaction that deploys, so that there is one for each deployment and none for anything else.
+//! It is part of the operation's last transaction. A backup that is written ahead comes with a provisional entry, which
+//! that transaction replaces.
 
-use super::{Op, Operation, Timestamp};
-use crate::model::cluster::{ClusterState, OwnNodes};
-use crate::model::history::{self, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
+use std::collections::BTreeSet;
+
+use super::{Goal, Op, Operation, Timestamp};
+use crate::model::cluster::{ClusterState, OWN_PATH};
+use crate::model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
 use crate::model::{DataVersion, Intent, ZnodePath, utc};
 use crate::plan::{Counts, Plan};
 
@@ -12,35 +15,123 @@ use crate::plan::{Counts, Plan};
 const UNDELETABLE_MAX: usize = 2;
 
 impl Operation {
-    /// Returns the writes of the history that belong to the transaction that deploys the plan.
-    pub(super) fn history_ops(&self, own: &OwnNodes<'_>, plan: &Plan, now: Timestamp) -> Vec<Op> {
-        let numbers = own.history;
-        let entry = self.entry(own.state, plan, now);
-        let mut ops = vec![Op::Create(place(history::next(numbers)), entry.to_bytes())];
+    /// Returns the writes of the history that belong to the transaction that completes the plan.
+    pub(super) fn history_ops(&self, plan: &Plan, now: Timestamp) -> Vec<Op> {
+        let entry = self.entry(plan, now);
+        let number = self.attempt.number.unwrap_or_else(|| self.next_number([]));
+        let reserved = self.is_reserved().then(|| place(EDITS_PATH, number));
+        let is_edit = matches!(self.goal, Goal::Edit(_));
+        // An edit creates no znodes of ours only to be listed.
+        let is_listed = !is_edit || self.cluster.state.state().is_some() || entry.saved > 0;
+        match reserved {
+            Some(reserved) if !entry.kind.is_deployment() && !self.attempt.is_unrecordable => {
+                vec![Op::Set(reserved, entry.to_bytes(), DataVersion(-1))]
+            }
+            None if !entry.kind.is_deployment() && is_listed && self.may_record() => {
+                self.recording(EDITS_PATH, number, &entry)
+            }
+            _ if is_edit => Vec::new(),
+            reserved => {
+                let reserved = reserved.filter(|_| !self.attempt.undeletable.contains(&number));
+                let mut ops = self.recording(HISTORY_PATH, number, &entry);
+                ops.extend(reserved.map(Op::delete_any));
+                ops
+            }
+        }
+    }
+
+    /// Returns the writes of the provisional entry, unless it is there.
+    pub(super) fn reserving_ops(&self) -> Vec<Op> {
+        let Some(number) = self.attempt.number.filter(|_| !self.is_reserved()) else {
+            return Vec::new();
+        };
+        let entry = Entry {
+            interrupted: true,
+            ..self.entry(&self.plan.clone().unwrap_or_default(), self.clock.now)
+        };
+        self.recording(EDITS_PATH, number, &entry)
+    }
+
+    /// Notes that the provisional entry was written.
+    pub(super) fn note_reserved(&mut self) {
+        self.attempt.lacks_own_root = false;
+        self.cluster
+            .edits
+            .get_or_insert_default()
+            .extend(self.attempt.number);
+    }
+
+    fn is_reserved(&self) -> bool {
+        let edits = self.cluster.edits.as_ref().zip(self.attempt.number);
+        edits.is_some_and(|(edits, number)| edits.contains(&number))
+    }
+
+    /// Returns the number of this operation, which follows those of the stored backups too; `None` if it cannot have one.
+    pub(super) fn take_number(
+        &mut self,
+        stored: impl Iterator<Item = u64>,
+        has_own_root: bool,
+    ) -> Option<u64> {
+        self.attempt.lacks_own_root = !has_own_root;
+        if self.attempt.number.is_none() && self.may_record() {
+            self.attempt.number = Some(self.next_number(stored));
+        }
+        self.attempt.number
+    }
+
+    fn next_number(&self, stored: impl IntoIterator<Item = u64>) -> u64 {
+        let listed = self.cluster.history.iter().chain(&self.cluster.edits).flatten();
+        history::next(&listed.copied().chain(stored).collect())
+    }
+
+    /// Returns whether the numbers that are taken are known, and the ring of edits has refused nothing.
+    fn may_record(&self) -> bool {
+        let is_denied = self
+            .cluster
+            .denied
+            .iter()
+            .any(|path| path.as_str() == HISTORY_PATH);
+        !is_denied && !self.attempt.is_unrecordable
+    }
+
+    /// Returns the writes that add an entry to a ring.
+    fn recording(&self, ring: &'static str, number: u64, entry: &Entry) -> Vec<Op> {
+        let numbers = match ring {
+            HISTORY_PATH => &self.cluster.history,
+            _ => &self.cluster.edits,
+        };
+        let mut ops = Vec::new();
+        ops.extend(self.attempt.lacks_own_root.then(|| Op::create_empty(OWN_PATH)));
+        ops.extend(numbers.is_none().then(|| Op::create_empty(ring)));
+        ops.push(Op::Create(place(ring, number), entry.to_bytes()));
         if self.attempt.undeletable.len() <= UNDELETABLE_MAX {
-            let falling = history::falling_out(numbers, &self.attempt.undeletable);
-            // Entries are never changed, so their version says nothing.
+            let numbers = numbers.clone().unwrap_or_else(BTreeSet::new);
+            let falling = history::falling_out(&numbers, &self.attempt.undeletable);
             ops.extend(
                 falling
                     .into_iter()
-                    .map(|number| Op::Delete(place(number), DataVersion(-1))),
+                    .map(|number| Op::delete_any(place(ring, number))),
             );
         }
         ops
     }
 
-    fn entry(&self, read: &ClusterState, plan: &Plan, now: Timestamp) -> Entry {
+    fn entry(&self, plan: &Plan, now: Timestamp) -> Entry {
         let (here, before) = (plan.counts(), self.attempt.landed);
         let from = match self.cluster.state.is_applying() {
-            true => read.version_before(),
+            true => self.cluster.state.state().and_then(ClusterState::version_before),
             false => self.cluster.version().ok(),
+        };
+        let commit = match self.goal {
+            Goal::Sync => Some(self.deployed_revision()),
+            Goal::Edit(_) => self.cluster.deployed(),
         };
         // What was applied in parts, also by an earlier sync, can't be undone by a single plan.
         let is_whole = before == Counts::default() && !self.cluster.state.is_applying();
         let asked = self.clock.asked_for_lock.as_millisecond() - self.clock.started.as_millisecond();
         Entry {
             schema: HISTORY_SCHEMA,
-            commit: self.deployed_revision().as_str().to_owned(),
+            commit: commit.map(|it| it.as_str().to_owned()).unwrap_or_default(),
             from: from.map(|version| version.to_string()),
             at: utc(now),
             by: self.context.actor.clone(),
@@ -52,17 +143,27 @@ impl Operation {
             inverse: self.attempt.inverse.clone().filter(|_| is_whole),
             prepared_ms: asked,
             locked_ms: self.clock.locked_ms,
+            saved: self.znodes_saved(),
+            interrupted: false,
         }
     }
 
     fn kind(&self) -> Kind {
-        let (policy, revision) = (&self.options.policy, self.deployed_revision());
-        let is_same = self.cluster.version().is_ok_and(|version| version.is(&revision));
+        let policy = &self.options.policy;
+        let is_same = || {
+            self.cluster
+                .version()
+                .is_ok_and(|it| it.is(&self.deployed_revision()))
+        };
         match () {
+            () if self.restored().is_some() => Kind::Restore,
+            () if matches!(self.goal, Goal::Edit(_)) => Kind::Edit,
             () if policy.intent == Intent::Rollback => Kind::Rollback,
             () if policy.grants.force => Kind::Forced,
-            () if policy.intent == Intent::Repair && is_same => Kind::Repair,
-            () => Kind::Sync,
+            () if policy.intent != Intent::Repair || !is_same() => Kind::Sync,
+            // 0.2.0 reads the ring of deployments, and knows no heals.
+            () if self.options.reverts.is_some() && self.may_record() => Kind::Heal,
+            () => Kind::Repair,
         }
     }
 
@@ -71,11 +172,19 @@ impl Operation {
         let Some(Op::Delete(path, _)) = self.tail_op(transaction, operation) else {
             return false;
         };
-        let Some(number) = history::number(path.name()).filter(|_| path.is_within(&ring())) else {
+        let is_entry = [HISTORY_PATH, EDITS_PATH].map(|ring| path.is_within(&ZnodePath::fixed(ring)));
+        let Some(number) = history::number(path.name()).filter(|_| is_entry.contains(&true)) else {
             return false;
         };
         self.attempt.undeletable.insert(number);
         true
+    }
+
+    /// Returns whether the refused write is one of the ring of edits, and remembers to do without that ring.
+    pub(super) fn is_unrecordable(&mut self, place: &ZnodePath) -> bool {
+        let is_ours = place.as_str() == OWN_PATH || place.is_within(&ZnodePath::fixed(EDITS_PATH));
+        self.attempt.is_unrecordable |= is_ours;
+        is_ours
     }
 
     /// Returns the operation at this index of the transaction, if it is in the tail.
@@ -109,10 +218,6 @@ impl Operation {
     }
 }
 
-fn ring() -> ZnodePath {
-    ZnodePath::fixed(HISTORY_PATH)
-}
-
-fn place(number: u64) -> ZnodePath {
-    ring().join(&history::name(number))
+fn place(ring: &'static str, number: u64) -> ZnodePath {
+    ZnodePath::fixed(ring).join(&history::name(number))
 }

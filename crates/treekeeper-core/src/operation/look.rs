@@ -23,6 +23,9 @@ impl Operation {
 
     /// Asks for the live subtrees that the plan is about.
     pub(super) fn observe(&mut self) -> Request {
+        if let Some(left) = self.unread_left() {
+            return self.read_earlier(left, None);
+        }
         let scope = match &self.goal {
             Goal::Sync => {
                 if self.options.mode != Mode::Plan && !self.said.resync {
@@ -32,7 +35,8 @@ impl Operation {
                     let is_equal = self.cluster.version().is_ok_and(|version| version.is(&wanted));
                     self.said.events.extend((!is_equal).then_some(Event::Resyncing));
                 }
-                self.sync_scope()
+                let ownership = self.with_left_ownership(self.desired()).ownership;
+                self.sync_scope().ignoring(&ownership)
             }
             Goal::Edit(options) => super::edit::scope(options),
         };
@@ -42,10 +46,7 @@ impl Operation {
     fn sync_scope(&self) -> Scope {
         let desired = self.desired();
         if let Some(within) = &self.options.within {
-            return Scope {
-                subtrees: vec![within.clone()],
-                nodes: Vec::new(),
-            };
+            return Scope::new(vec![within.clone()], Vec::new());
         }
         let orphans = self.possible_orphans();
         Scope::of_roots(desired.roots.keys().chain(&orphans).map(AsRef::as_ref))
@@ -96,24 +97,23 @@ impl Operation {
     }
 
     /// Makes the plan from what was observed, and asks the gates that need it.
-    pub(super) fn observed(&mut self, mut live: Box<LiveTree>, now: Timestamp) -> Request {
+    pub(super) fn observed(&mut self, live: Box<LiveTree>, now: Timestamp) -> Request {
         let protections = gate::protections(&self.context.protect, &self.files.protect, &self.cluster);
+        let is_protected = |path: &ZnodePath| protections.iter().any(|it| it.glob.matches(path));
         let mut plan = match self.make_plan(&live, &protections) {
             Ok(plan) => plan,
             Err(failure) => return self.fail(failure),
         };
-        if let Some(marks) = &self.options.reverts {
-            plan.revert_only(marks);
-        }
-        plan.protected = plan::protected(&plan, &protections);
-        let is_protected = |path: &ZnodePath| protections.iter().any(|it| it.glob.matches(path));
-        if !plan.protected.is_empty() || plan.denied.iter().any(is_protected) {
-            live = match self.read_deployed(live, now) {
-                Ok(request) => return request,
-                Err(live) => live,
-            };
+        if let Some(revision) = self.needed_for(&plan, &live) {
+            return self.read_earlier(revision, Some(live));
         }
         let live = &*live;
+        self.settle_drift(&mut plan, live);
+        let drift = self.refused_drift(&plan, live);
+        if let Some(redaction) = &self.redaction {
+            plan = clear(plan, self.desired(), redaction);
+        }
+        plan.protected = plan::protected(&plan, &protections);
         if !plan.denied.is_empty() {
             return self.fail(denial::unread(&plan.denied));
         }
@@ -140,8 +140,11 @@ impl Operation {
         if let Some(failure) = self.edits_hosts(&plan) {
             return self.fail(failure);
         }
+        if !self.last_look {
+            self.note_overwritten(&plan, live);
+        }
         self.log_files();
-        self.planned(Arc::new(plan), now)
+        self.planned(Arc::new(plan), drift, now)
     }
 
     /// Returns why the tree can't be as files want it: they define the hosts' node, which is not the usual one, or else
@@ -175,7 +178,7 @@ impl Operation {
         let mut memory = self.memory.take();
         match &self.goal {
             Goal::Sync => {
-                let desired = self.desired();
+                let desired = &self.planned_tree(self.desired());
                 let prune = if self.options.policy.grants.prune_roots {
                     self.possible_orphans()
                 } else {
@@ -189,21 +192,16 @@ impl Operation {
                     deployed_roots,
                     prune,
                     within: self.options.within.clone(),
-                    ownership: self.ownership(protections),
+                    protections: self.protections(protections),
                     ..DiffOptions::default()
                 };
-                let plan = match (&self.redaction, &mut memory) {
-                    (Some(redaction), _) => {
-                        let redacted = redaction.over_tree(desired);
-                        let plan = plan::diff(&redacted, live, &diff_options);
-                        clear(plan, desired, redaction)
-                    }
-                    (None, Some(memory)) => {
+                let plan = match memory.as_mut().filter(|_| self.redaction.is_none()) {
+                    Some(memory) => {
                         let plan = plan::diff_again(desired, live, &diff_options, memory);
                         debug_assert_eq!(plan, plan::diff(desired, live, &diff_options), "memory is true");
                         plan
                     }
-                    (None, None) => plan::diff(desired, live, &diff_options),
+                    None => plan::diff(desired, live, &diff_options),
                 };
                 self.memory = memory;
                 Ok(plan)

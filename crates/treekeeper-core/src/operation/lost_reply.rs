@@ -166,7 +166,7 @@ impl Operation {
         }
     }
 
-    /// An edit leaves no state: only the tree can show whether it was applied.
+    /// An edit changes no state: only the tree can show whether it was applied.
     fn look_last(&mut self, cluster: ClusterReading) -> Request {
         self.last_look = true;
         self.candidates.clear();
@@ -177,6 +177,7 @@ impl Operation {
     pub(super) fn looked_last(&mut self) -> Request {
         let applied = self.plan.as_ref().is_some_and(|plan| plan.changes.is_empty());
         if applied {
+            self.note_applied_backup();
             return self.end(Outcome::Applied);
         }
         self.end(Outcome::Failed(
@@ -191,7 +192,9 @@ impl Operation {
     /// Takes a failure of the shell: what it means depends on what was under way.
     pub(super) fn failed(&mut self, failure: Failure) -> Request {
         match self.stage {
-            Stage::AwaitingBarrier | Stage::Committing => self.ask(Stage::Reopening, Request::Reopen),
+            Stage::AwaitingBarrier | Stage::Committing | Stage::BackingUp | Stage::Discarding => {
+                self.ask(Stage::Reopening, Request::Reopen)
+            }
             Stage::Reopening => {
                 self.candidates.clear();
                 self.end(Outcome::Unknown(

@@ -7,23 +7,29 @@
 
 mod answer;
 mod apply;
+mod backup;
 mod begin;
 mod commitment;
 mod denial;
-mod deployed;
+mod drift;
+mod earlier;
 mod edit;
 mod failure;
 mod held;
 mod history;
+mod hooks;
 mod hosts;
 mod known;
 mod look;
 mod lost_reply;
+mod options;
 mod outcome;
 mod refusal;
+mod restore;
 mod restricted;
 mod run_time;
 mod saved;
+mod saving;
 mod scope;
 mod server_check;
 mod stale;
@@ -40,124 +46,28 @@ use std::time::Duration;
 
 pub use jiff::Timestamp;
 
-use crate::gate::{HostRules, Policy, Target};
-use crate::layer::{Graft, Rules};
-use crate::model::cluster::{ClusterReading, Meaning};
+use crate::gate::Target;
+use crate::layer::Rules;
+use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
-use crate::model::{Bump, DataVersion, DesiredTree, Grants, Redaction, Revision, SharedBytes, ZnodePath};
-use crate::plan::{BatchLimits, Counts, DeleteBudget, Mark, Memory, Plan, TreeDigest, Trim};
+use crate::model::{DataVersion, DesiredTree, Grants, Redaction, Revision, ZnodePath};
+use crate::plan::{Counts, Memory, Plan, TreeDigest};
 
 pub use answer::{Answer, CommitAnswer, LockAnswer, OpFault, Verdict};
 pub use commitment::{Commitment, Op, Transaction};
 pub use denial::{Denial, Right};
 pub use failure::{Failure, FailureKind};
 pub use held::LockHeld;
+pub use hooks::{Approval, Hook};
 pub use known::KnownCommits;
+pub use options::{Context, Edit, EditOptions, Mode, SyncOptions, Wanted};
 pub use outcome::{Event, Outcome, Receipt};
 pub use refusal::{CheckOutcome, Refusal};
 pub use restricted::Restricted;
+pub use saving::{Backup, BackupRules, Store, Unsaved};
 pub use scope::Scope;
 pub use stale::Stale;
 pub use unusable::unusable;
-
-/// What is asked of a sync.
-#[derive(Clone, Debug, Default)]
-pub struct SyncOptions {
-    pub mode: Mode,
-    /// What it is to achieve, what it is allowed, and its lock.
-    pub policy: Policy,
-    pub wanted: Wanted,
-    /// Which commits move the version of `/hosts`.
-    pub bump: Bump,
-    /// Looks at this subtree only, which is never applied.
-    pub within: Option<ZnodePath>,
-    /// The only changes of others to revert; `None` for all.
-    pub reverts: Option<BTreeSet<Mark>>,
-    /// Top-level znodes that may lose what no file names although no sync has managed them so far.
-    pub take_over: Vec<ZnodePath>,
-    /// Top-level znodes that tree files may define although running systems are known to write there.
-    pub allowed_roots: Vec<ZnodePath>,
-    /// The directory of the tree files in the repository.
-    pub path: String,
-    /// How files become a tree.
-    pub rules: Rules,
-    /// Whether an earlier command from here saw a state: if there is none now, it was removed.
-    pub was_synced: bool,
-}
-
-impl SyncOptions {
-    /// Returns what gives the commits their meaning besides their files.
-    fn meaning(&self) -> Meaning {
-        Meaning::new(&self.path, self.rules.overlay).with_mounts(self.rules.mounts.clone())
-    }
-}
-
-/// Which commit is meant.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Wanted {
-    /// The newest one: if another syncer has deployed a later one, it is fetched again.
-    #[default]
-    Newest,
-    /// The one that was named.
-    Named,
-}
-
-/// How far a sync goes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mode {
-    /// Applies the plan.
-    #[default]
-    Apply,
-    /// Shows what a sync would do now, and stops where it would stop.
-    DryRun,
-    /// Shows the plan whatever would refuse it, and every reason that would.
-    Plan,
-}
-
-/// What both kinds of operation need to know.
-#[derive(Clone, Debug)]
-pub struct Context {
-    /// Unique: 32 hexadecimal digits.
-    pub sync_id: String,
-    /// Who runs this, such as `user@machine`.
-    pub actor: String,
-    /// How long to wait for the lock.
-    pub lock_wait: Duration,
-    /// How many deletions pass without a grant.
-    pub delete_budget: DeleteBudget,
-    /// Bounds of transactions, and what each operation costs on the wire.
-    pub batch_limits: BatchLimits,
-    /// Globs of znodes that the configuration protects from deletion.
-    pub protect: Vec<Glob>,
-    /// Names of properties that look secret, beside the built-in ones.
-    pub secrets: Vec<String>,
-    /// Which hosts a sync waits for, and in which order they deploy.
-    pub hosts: HostRules,
-}
-
-/// What an `import`, `set` or `ln` wants the tree to be.
-#[derive(Clone, Debug)]
-pub struct EditOptions {
-    /// Shows the plan only.
-    pub dry_run: bool,
-    /// What it is allowed, and its lock.
-    pub policy: Policy,
-    /// Path of the desired tree's root.
-    pub base: ZnodePath,
-    /// What to write there.
-    pub edit: Edit,
-}
-
-/// The ways to change a part of the tree by hand.
-#[derive(Clone, Debug)]
-pub enum Edit {
-    /// `import`: these nodes below the base, and with `Trim::ByRoot` nothing else below them.
-    Tree(Graft, Trim),
-    /// `set` and `ln`: these properties of the base node; the others stay.
-    Properties(Vec<(crate::model::Text, crate::model::Value)>),
-    /// `set --raw`: exactly these data of the base node.
-    Bytes(SharedBytes),
-}
 
 /// What the shell is to do next.
 #[derive(Clone, Debug)]
@@ -192,6 +102,10 @@ pub enum Request {
     AcquireLock(Duration),
     /// Read these subtrees completely; what does not exist is left out of the tree.
     Observe(Scope),
+    /// Run the operator's commands on a plan, until one refuses it.
+    Approve(Box<Approval>),
+    /// List the backups, and read the ACLs of these znodes.
+    ReadStore(Vec<ZnodePath>),
     /// Apply transactions, in order, each only if the one before was applied.
     Commit(Arc<Commitment>),
     /// Send each transaction with a last operation that cannot hold, so that the server judges it and applies nothing;
@@ -263,7 +177,11 @@ enum Stage {
     LockedReading,
     LockedRelating,
     Observing,
-    ReadingDeployed,
+    ReadingEarlier,
+    Approving,
+    ReadingStore,
+    BackingUp,
+    Discarding,
     CheckingAccess,
     ListingDenials,
     CheckingOnServer,
@@ -343,6 +261,14 @@ struct Attempt {
     denied: Option<ZnodePath>,
     /// Entries of the history that could not be deleted.
     undeletable: BTreeSet<u64>,
+    /// Its number in the history, once a backup has needed one.
+    number: Option<u64>,
+    /// Whether `/treekeeper` must be created for the backup.
+    lacks_own_root: bool,
+    /// Whether the server refused an entry in the ring of edits.
+    is_unrecordable: bool,
+    /// Whether no ACL is known to deny the plan at hand.
+    is_permitted: bool,
 }
 
 /// One sync, import or edit.
@@ -364,7 +290,8 @@ pub struct Operation {
     stop_seen: Option<DataVersion>,
     commit: Resolved,
     files: Files,
-    deployed: deployed::Deployed,
+    earlier: earlier::Earlier,
+    backup: backup::BackingUp,
     /// Our candidates, as long as the lock is held.
     candidates: Vec<ZnodePath>,
     plan: Option<Arc<Plan>>,
@@ -391,7 +318,7 @@ impl Operation {
     pub fn next(&mut self, answer: Answer, now: Timestamp) -> Request {
         self.clock.now = now;
         match (self.stage, answer) {
-            (Stage::ReadingDeployed, Answer::Failed(failure)) => self.deployed_failed(failure, now),
+            (Stage::ReadingEarlier, Answer::Failed(failure)) => self.earlier_failed(failure),
             (_, Answer::Failed(failure)) => self.failed(failure),
             (Stage::Starting, _) => {
                 self.clock.started = now;
@@ -429,11 +356,13 @@ impl Operation {
             (Stage::LockedReading, Answer::Cluster(cluster)) => self.read_locked(cluster, now),
             (Stage::LockedRelating, Answer::Relation(relation)) => self.related_locked(relation),
             (Stage::Observing, Answer::Observed(observed)) => self.observed(observed, now),
-            (Stage::ReadingDeployed, Answer::Files { files, .. }) => self.deployed_files(files, now),
-            (Stage::ReadingDeployed, Answer::Desired { desired, .. }) => {
-                self.deployed_read(Some(*desired), now)
-            }
-            (Stage::ReadingDeployed, Answer::Invalid(_)) => self.deployed_read(None, now),
+            (Stage::ReadingEarlier, Answer::Files { files, .. }) => self.earlier_files(files),
+            (Stage::ReadingEarlier, Answer::Desired { desired, .. }) => self.earlier_read(Some(*desired)),
+            (Stage::ReadingEarlier, Answer::Invalid(_)) => self.earlier_read(None),
+            (Stage::Approving, Answer::Done) => self.back_up(),
+            (Stage::Approving, Answer::Vetoed(blocker)) => self.refuse(vec![blocker]),
+            (Stage::ReadingStore, Answer::Store(store)) => self.store_read(store),
+            (Stage::BackingUp | Stage::Discarding, Answer::Commit(answer)) => self.backed_up(answer),
             (Stage::CheckingAccess, Answer::Denied(denied)) => self.access_checked(denied),
             (Stage::ListingDenials, Answer::Denied(denied)) => self.refuse_denied(denied),
             (Stage::CheckingOnServer, Answer::ServerChecked(verdict)) => self.server_checked(verdict),
@@ -465,6 +394,7 @@ impl Operation {
     }
 
     fn finish(&mut self) -> Request {
+        self.report_unsaved();
         self.receipt.plan = self.plan.take();
         self.receipt.generation = self.cluster.state.state().map(|state| state.generation);
         let receipt = std::mem::take(&mut self.receipt);

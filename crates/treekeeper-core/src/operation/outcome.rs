@@ -6,7 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::{CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
+use super::{Backup, CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
 use crate::gate::Blocker;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::saved::Base;
@@ -94,6 +94,8 @@ impl Request {
             Request::Prepare { .. } => "prepare nodes",
             Request::AcquireLock(_) => "take the lock",
             Request::Observe(_) => "observe",
+            Request::Approve(_) => "run before_sync commands",
+            Request::ReadStore(_) => "read the backups",
             Request::Commit(_) => "commit",
             Request::CheckOnServer { .. } => "check on the server",
             Request::CheckAccess(_) => "check access",
@@ -151,8 +153,8 @@ pub struct Receipt {
     pub plan: Option<Arc<Plan>>,
     /// Who was last at each znode that the plan changes (`Mode::Plan` only).
     pub last_writes: Vec<Option<LastWrite>>,
-    /// The deployed commit, if the last sync was complete; of operations that only show a plan.
-    pub deployed: Option<Revision>,
+    /// What became, or would become, of overwritten znodes that git cannot give back.
+    pub backup: Option<Backup>,
     /// Where the changes of the plan come from, if that was found out.
     pub origins: Option<Origins>,
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version

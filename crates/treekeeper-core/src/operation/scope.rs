@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::ZnodePath;
+use crate::model::{Ownership, ZnodePath};
 
 /// Which part of the live tree to read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,9 +11,29 @@ pub struct Scope {
     pub subtrees: Vec<ZnodePath>,
     /// Nodes to read alone, without their children.
     pub nodes: Vec<ZnodePath>,
+    /// Says which znodes of the subtrees are ignored: they are in the tree unread, and without their children.
+    pub ignored: Ownership,
 }
 
 impl Scope {
+    /// Returns the scope of these subtrees and single nodes.
+    pub fn new(subtrees: Vec<ZnodePath>, nodes: Vec<ZnodePath>) -> Scope {
+        Scope {
+            subtrees,
+            nodes,
+            ignored: Ownership::default(),
+        }
+    }
+
+    /// Returns it without the znodes that `ownership` ignores.
+    pub fn ignoring(self, ownership: &Ownership) -> Scope {
+        let ignored = Some(ownership).filter(|it| it.has_ignores());
+        Scope {
+            ignored: ignored.cloned().unwrap_or_default(),
+            ..self
+        }
+    }
+
     /// Returns what must be read to compare these managed roots, named as `DesiredTree::roots` names them.
     pub fn of_roots<'a>(roots: impl IntoIterator<Item = &'a str>) -> Scope {
         let mut roots: Vec<&str> = roots.into_iter().collect();
@@ -24,10 +44,7 @@ impl Scope {
         let top = ZnodePath::root();
         let path = |root: &str| top.join(root);
         if !roots.iter().any(|root| root.contains('/')) {
-            return Scope {
-                subtrees: roots.into_iter().map(path).collect(),
-                nodes: Vec::new(),
-            };
+            return Scope::new(roots.into_iter().map(path).collect(), Vec::new());
         }
         let paths: BTreeSet<ZnodePath> = roots.iter().map(|root| path(root)).collect();
         let above = |path: &ZnodePath| {
@@ -40,10 +57,7 @@ impl Scope {
         // Whether the ancestors of a mount are there decides whether they are created.
         let ancestors = subtrees.iter().flat_map(|path| path.prefixes().rev().skip(1));
         let nodes: BTreeSet<ZnodePath> = ancestors.map(path).collect();
-        Scope {
-            subtrees,
-            nodes: nodes.into_iter().collect(),
-        }
+        Scope::new(subtrees, nodes.into_iter().collect())
     }
 }
 

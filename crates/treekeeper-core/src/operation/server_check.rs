@@ -76,7 +76,7 @@ impl Operation {
         // The lock's candidates take room, and so decide how a plan is cut.
         self.candidates = candidates_like(self.options.policy.lock);
         self.cluster = prepared(read.clone(), hosts, state);
-        let assembled = self.assemble(plan, now);
+        let assembled = self.assemble(plan, &[], now);
         let fences = self.candidates.len();
         self.candidates.clear();
         self.cluster = read;
@@ -205,6 +205,7 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
         hosts: read.hosts,
         fleet: read.fleet,
         history: read.history.or_else(|| Some(BTreeSet::new())),
+        edits: read.edits,
         denied: read.denied,
         is_state_gone: false,
         is_history_gone: false,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::transaction::is_pinned_at;
 use super::unusable::{unusable, unusable_hosts};
 use super::{
-    Absent, Bump, Depth, Event, Failure, Goal, LockHeld, Mode, Operation, Outcome, Request, Scope, Stage,
+    Absent, Depth, Event, Failure, Goal, LockHeld, Mode, Operation, Outcome, Request, Scope, Stage,
     Timestamp, Wanted,
 };
 use crate::gate::{self, Blocker, Relation, Target};
@@ -16,7 +16,7 @@ use crate::layer;
 use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
 use crate::model::remedy::Look;
 use crate::model::{
-    ClusterVersion, DesiredTree, Grants, Intent, Properties, Revision, Text, Value, encode, utc,
+    Bump, ClusterVersion, DesiredTree, Grants, Intent, Properties, Revision, Text, Value, encode, utc,
 };
 use crate::plan::{Plan, TreeDigest};
 use crate::treefile::SourceFile;
@@ -199,6 +199,7 @@ impl Operation {
             .state
             .state()
             .filter(|_| !self.takes_lock() && self.memory.is_none());
+        let state = state.filter(|state| !state.ignores);
         let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         Scope::of_roots(roots.map(String::as_str))
     }
@@ -263,7 +264,8 @@ impl Operation {
     pub(super) fn read_in_lock(&mut self) -> Request {
         let depth = match self.goal {
             Goal::Sync => self.hosts_depth(),
-            Goal::Edit(_) => Depth::Versions,
+            // An edit is numbered in the history, and needs no permission to read it.
+            Goal::Edit(_) => Depth::Permitted,
         };
         self.ask(Stage::LockedReading, Request::ReadCluster(depth))
     }
@@ -440,7 +442,7 @@ impl Operation {
     fn locked_gates(&mut self) -> Request {
         match self.refuse_when_blocked() {
             Some(request) => request,
-            None if self.only_notes() => self.planned(Arc::new(Plan::default()), self.clock.now),
+            None if self.only_notes() => self.planned(Arc::new(Plan::default()), None, self.clock.now),
             None => self.observe(),
         }
     }

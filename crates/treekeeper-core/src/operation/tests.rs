@@ -17,12 +17,12 @@ mod unchanged;
 use std::collections::VecDeque;
 
 use super::*;
-use crate::gate::{HostRules, Relation};
+use crate::gate::{HostRules, Policy, Relation};
 use crate::layer::LayerLimits;
 use crate::model::cluster::{ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateReading};
 use crate::model::history::Entry;
-use crate::model::{ClusterVersion, Intent, LiveNode, LiveTree, Overlay, Text, Tree, Zxid};
-use crate::plan::Change;
+use crate::model::{Bump, ClusterVersion, Intent, LiveNode, LiveTree, Overlay, Text, Tree, Zxid};
+use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::report::remedies::{Command, sentence, sentences};
 use crate::treefile::{ParseLimits, SourceFile};
 
@@ -162,7 +162,10 @@ impl World {
                 cluster: self.read(),
             },
             Request::ReadBack(_) => Answer::Differing(Vec::new()),
-            Request::Prepare { .. } | Request::Release | Request::Done(_) => Answer::Done,
+            Request::ReadStore(_) => Answer::Store(Err("there is none".to_owned())),
+            Request::Approve(_) | Request::Prepare { .. } | Request::Release | Request::Done(_) => {
+                Answer::Done
+            }
         }
     }
 
@@ -223,6 +226,8 @@ fn name(request: &Request) -> &'static str {
         Request::Prepare { .. } => "prepare",
         Request::AcquireLock(_) => "lock",
         Request::Observe(_) => "observe",
+        Request::Approve(_) => "approve",
+        Request::ReadStore(_) => "store",
         Request::Commit(_) => "commit",
         Request::CheckOnServer { .. } => "check",
         Request::CheckAccess(_) => "access",
@@ -268,7 +273,11 @@ fn end(receipt: &Receipt) -> String {
     if !receipt.blockers.is_empty() {
         text.push_str(&format!(", would be refused: {}", all(&receipt.blockers)));
     }
-    for warning in &receipt.warnings {
+    for warning in receipt
+        .warnings
+        .iter()
+        .filter(|it| !it.contains("backups are off"))
+    {
         text.push_str(&format!("\nwarning: {warning}"));
     }
     text
@@ -294,6 +303,12 @@ fn context() -> Context {
         protect: Vec::new(),
         secrets: Vec::new(),
         hosts: HostRules::default(),
+        // Backups need a server: the command line and the simulator test them.
+        backup: BackupRules {
+            bytes_max: 0,
+            ..BackupRules::default()
+        },
+        before_sync: Vec::new(),
     }
 }
 
@@ -417,6 +432,7 @@ fn transactions(commitment: &Commitment) -> String {
 fn op(op: &Op) -> String {
     match op {
         Op::Check(path, version) => format!("check {path} @{}", version.0),
+        Op::Create(path, data) if data == b"{}" => format!("create {path}"),
         Op::Create(path, data) => {
             let entry = Entry::read(data).unwrap();
             let from = entry.from.as_deref().unwrap_or("none");

@@ -28,11 +28,17 @@ impl Operation {
         Op::Set(self.hosts_path(), hosts.data_with_version(version), expected)
     }
 
-    /// Puts the plan into transactions.
-    pub(super) fn assemble(&self, plan: &Arc<Plan>, now: Timestamp) -> Result<Commitment, Failure> {
+    /// Puts the plan into transactions, the last one with the writes of a backup.
+    pub(super) fn assemble(
+        &self,
+        plan: &Arc<Plan>,
+        backup: &[Op],
+        now: Timestamp,
+    ) -> Result<Commitment, Failure> {
+        let records = [&self.history_ops(plan, now), backup].concat();
         match &self.goal {
-            Goal::Sync => self.assemble_sync(plan, now),
-            Goal::Edit(_) => self.assemble_edit(plan),
+            Goal::Sync => self.assemble_sync(plan, records, now),
+            Goal::Edit(_) => self.assemble_edit(plan, records),
         }
     }
 
@@ -45,12 +51,13 @@ impl Operation {
             .collect()
     }
 
-    fn assemble_edit(&self, plan: &Arc<Plan>) -> Result<Commitment, Failure> {
+    fn assemble_edit(&self, plan: &Arc<Plan>, records: Vec<Op>) -> Result<Commitment, Failure> {
+        let tail = [records, self.release()].concat();
         let mut head = Vec::new();
         if let Some(node) = &self.cluster.hosts_node {
             head.push(Op::Check(self.hosts_path(), node.data_version));
         }
-        let batches = self.batches(plan, &head, &self.release())?;
+        let batches = self.batches(plan, &head, &tail)?;
         let last = batches.len();
         let transactions = batches
             .into_iter()
@@ -59,7 +66,7 @@ impl Operation {
                 head: head.clone(),
                 changes,
                 tail: if index + 1 == last {
-                    self.release()
+                    tail.clone()
                 } else {
                     Vec::new()
                 },
@@ -69,7 +76,12 @@ impl Operation {
         Ok(Commitment::fenced(&self.candidates, plan, transactions, 1))
     }
 
-    fn assemble_sync(&self, plan: &Arc<Plan>, now: Timestamp) -> Result<Commitment, Failure> {
+    fn assemble_sync(
+        &self,
+        plan: &Arc<Plan>,
+        records: Vec<Op>,
+        now: Timestamp,
+    ) -> Result<Commitment, Failure> {
         let cluster = &self.cluster;
         let Some(own) = cluster.own_nodes() else {
             return Err(
@@ -84,8 +96,7 @@ impl Operation {
         }
         let revision = self.deployed_revision();
         let finished = self.finished_state(state, plan, now);
-        let history = self.history_ops(&own, plan, now);
-        let tail: Vec<Op> = [history, self.rollout_ops(), self.release()].concat();
+        let tail: Vec<Op> = [records, self.rollout_ops(), self.release()].concat();
         let mut single_head = Vec::new();
         single_head.push(self.set_hosts(
             hosts,
@@ -182,10 +193,8 @@ impl Operation {
         let mut limits = self.context.batch_limits.clone();
         let fence = fence(&self.candidates);
         let operations = fence.len() + head.len() + tail.len();
-        let around = fence.iter().chain(head).chain(tail).map(op_bytes).sum::<usize>();
-        let acls = tail.iter().filter(|op| matches!(op, Op::Create(..))).count() * limits.wire.acl_bytes;
-        let prefixes = operations * limits.wire.chroot_bytes;
-        limits.fence_bytes = around + acls + prefixes;
+        let around = fence.iter().chain(head).chain(tail);
+        limits.fence_bytes = around.map(|op| self.bytes_on_wire(op)).sum();
         limits.fence_operations = operations;
         let batches = plan::batches(plan, &limits).map_err(|too_large| too_large_failure(&too_large))?;
         Ok(batches.into_iter().map(|batch| batch.range).collect())
@@ -212,6 +221,8 @@ impl Operation {
         state.commit = Some(revision.clone());
         state.from = None;
         state.to = None;
+        state.interrupted.clear();
+        self.note_ownership(&mut state);
         state.step = 0;
         state.steps = 0;
         state.stop = None;
@@ -251,6 +262,10 @@ impl Operation {
             });
         }
         state.phase = Phase::Applying;
+        state.interrupted = self.interrupted_commits();
+        state
+            .interrupted
+            .retain(|commit| *commit != self.deployed_revision());
         state.to = Some(self.deployed_revision());
         state.step = 0;
         state.steps = steps;
@@ -282,6 +297,12 @@ impl Operation {
         self.pin(&mut state, now);
         self.sign(&mut state, now);
         state
+    }
+
+    fn note_ownership(&self, state: &mut ClusterState) {
+        let desired = self.files.desired.as_ref();
+        state.ignores = desired.is_some_and(|it| self.with_left_ownership(it).ownership.has_ignores());
+        state.left = self.left_from_now_on();
     }
 
     /// Returns the managed roots of earlier commits that only overlays define now: they are never trimmed,
@@ -334,7 +355,7 @@ pub(super) fn is_pinned_at(state: &ClusterState, commit: &Revision) -> bool {
 }
 
 /// Returns an operation's bytes in a multi: header 9, length-prefixed path, version 4, and data if there are any.
-fn op_bytes(op: &Op) -> usize {
+pub(super) fn op_bytes(op: &Op) -> usize {
     const HEADER_AND_VERSION: usize = 9 + 4;
     let path = 4 + op.path().as_str().len();
     match op {

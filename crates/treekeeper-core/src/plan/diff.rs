@@ -2,6 +2,7 @@
 //!
 //! Total: every pair of trees has a plan. What may be deleted is decided here and nowhere else.
 
+mod deletes;
 mod kept;
 mod losses;
 mod reach;
@@ -15,7 +16,7 @@ use super::added;
 use super::memory::Memory;
 use super::property::removed;
 use super::reach::Reach;
-use super::{Change, Obstacle, Orphan, Plan, SpareReason, Spared, Stays};
+use super::{Change, Obstacle, Plan};
 use crate::model::protect::Protection;
 use crate::model::{DesiredTree, LiveTree, NodeData, NodeId, RootScope, Tree, ZnodePath, decode};
 
@@ -47,13 +48,13 @@ pub struct DiffOptions {
     /// Orphans to delete entirely; names that the files define, and reserved names, are skipped.
     pub prune: BTreeSet<Box<str>>,
     /// Whose the protected znodes are, if that is known.
-    pub ownership: Option<Ownership>,
+    pub protections: Option<Protections>,
 }
 
 /// Protected znodes that the deployed commit didn't define either: no file ever named them, and they stay.
 #[derive(Clone, Debug)]
-pub struct Ownership {
-    pub protections: Vec<Protection>,
+pub struct Protections {
+    pub globs: Vec<Protection>,
     /// What the deployed commit defines.
     pub deployed: Arc<DesiredTree>,
 }
@@ -67,7 +68,7 @@ impl Default for DiffOptions {
             deployed_roots: BTreeSet::new(),
             within: None,
             prune: BTreeSet::new(),
-            ownership: None,
+            protections: None,
         }
     }
 }
@@ -261,6 +262,9 @@ impl Differ<'_> {
 
     /// Pushes the children of a pair, the first name on top; `above` is `None` for the base.
     fn push_children(&mut self, desired: NodeId, live: NodeId, above: Option<Reach>, stack: &mut Vec<Step>) {
+        if self.live.content(live).is_unread() && self.is_applications(live) {
+            return;
+        }
         let (wanted, found) = (self.desired.tree.children(desired), self.live.children(live));
         let mut creates = false;
         let ephemeral = self.live.content(live).ephemeral_owner.is_some();
@@ -293,6 +297,7 @@ impl Differ<'_> {
                         is_same,
                     });
                 }
+                (Some(desired), None) if self.is_ignored(desired) => {}
                 (Some(desired), None) if ephemeral => stack.push(Step::Blocked {
                     desired,
                     ephemeral: live,
@@ -337,6 +342,10 @@ impl Differ<'_> {
             return;
         }
         self.plan.managed += 1;
+        if !is_same && self.is_applications(live) {
+            self.plan.unchanged += 1;
+            return;
+        }
         let (new, old) = (&self.desired.tree.content(desired).data, self.live.content(live));
         if !is_same && old.is_unread() {
             self.plan.denied.push(self.live.path(live));
@@ -366,6 +375,9 @@ impl Differ<'_> {
     }
 
     fn create(&mut self, id: NodeId, stack: &mut Vec<Step>) {
+        if self.is_ignored(id) {
+            return;
+        }
         let path = self.desired_path(id);
         if self.live_parents.contains(&id) {
             self.plan.obstacles.push(Obstacle::ParentMissing { path });
@@ -376,80 +388,6 @@ impl Differ<'_> {
             data: self.desired.tree.content(id).data.clone(),
         });
         stack.extend(self.desired.tree.children(id).rev().map(Step::Desired));
-    }
-
-    /// Deletes a live subtree except for what must stay, and records what stays.
-    fn delete(&mut self, top: NodeId) {
-        let subtree = self.subtree(top);
-        let kept = self.kept(&subtree);
-        for (place, (id, parent)) in subtree.iter().enumerate() {
-            let node = self.live.content(*id);
-            match kept[place] {
-                None if node.is_unread() => self.plan.denied.push(self.live.path(*id)),
-                None => self.parts.deletes.push(Change::Delete {
-                    path: spell(&ZnodePath::root(), self.live, *id),
-                    version: node.version,
-                    czxid: node.czxid,
-                }),
-                // Of ancestors only the topmost is reported; of requests for a role's lock, which are
-                // routine, none; of protected znodes those whose parent isn't.
-                Some(
-                    SpareReason::HoldsEphemeral | SpareReason::HoldsProtected | SpareReason::HoldsRoleLocks,
-                ) if place > 0 => {}
-                Some(SpareReason::Protected)
-                    if place > 0 && kept[*parent] == Some(SpareReason::Protected) => {}
-                Some(SpareReason::HoldsRoleLocks) if self.is_role_lock_request(*id) => {}
-                Some(reason) => {
-                    self.plan.spared.push(Spared {
-                        path: spell(&ZnodePath::root(), self.live, *id),
-                        reason,
-                    });
-                }
-            }
-        }
-    }
-
-    /// Returns `top` and everything below it, parents first, each with the index of its parent.
-    fn subtree(&self, top: NodeId) -> Vec<(NodeId, usize)> {
-        let mut nodes = Vec::new();
-        let mut stack = vec![(top, 0)];
-        while let Some((id, parent)) = stack.pop() {
-            let place = nodes.len();
-            nodes.push((id, parent));
-            stack.extend(self.live.children(id).rev().map(|child| (child, place)));
-        }
-        nodes
-    }
-
-    /// Deletes the orphans that are to be pruned and lists the others.
-    fn orphans(&mut self) {
-        let options = self.options;
-        for name in options.deployed_roots.union(&options.prune) {
-            let path = ZnodePath::root().join(name);
-            let defined = options.base.is_root() && self.desired.root_of(&path).is_some();
-            let Some(id) = self.live.find(&path).filter(|_| !defined) else {
-                continue;
-            };
-            if path.is_reserved() {
-                continue;
-            }
-            let is_ephemeral = |id| self.live.content(id).ephemeral_owner.is_some();
-            let stays = match options.prune.contains(name) {
-                _ if self.desired.mounted.iter().any(|it| it.at.is_within(&path)) => Stays::Mounted,
-                _ if self.live.content(id).is_unread() => Stays::Unread,
-                _ if self.live.walk_from(id).any(is_ephemeral) => Stays::InUse,
-                false => Stays::Unasked,
-                true => {
-                    self.losing(Some(name), None, |differ| differ.delete(id));
-                    continue;
-                }
-            };
-            self.plan.orphans.push(Orphan {
-                path,
-                znodes: self.live.walk_from(id).count(),
-                stays,
-            });
-        }
     }
 
     fn desired_path(&self, id: NodeId) -> ZnodePath {

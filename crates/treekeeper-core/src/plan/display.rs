@@ -15,7 +15,7 @@ pub use super::spelling::escaped;
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, Plan, Protected, Secrets, Stays, spared_texts,
 };
-use crate::model::{Text, Value, ZnodePath, decode, utc};
+use crate::model::{Text, Value, ZnodePath, decode, listed, utc};
 
 /// Whether the text is coloured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -127,6 +127,23 @@ pub fn property_text(path: &ZnodePath, key: &Text, value: &Value, options: &Disp
     options.properties_at(path).property(key, value)
 }
 
+/// Returns which znodes keep their drift, if any do; safe to print.
+pub fn kept_text(plan: &Plan) -> Option<String> {
+    const NAMED_MAX: usize = 5;
+    let mut paths: Vec<&ZnodePath> = plan.left.iter().map(Change::path).collect();
+    paths.sort_unstable();
+    let paths: Vec<String> = paths.iter().map(|path| escaped(path.as_str())).collect();
+    (!paths.is_empty()).then(|| format!("drift is kept at {}", listed(&paths, NAMED_MAX)))
+}
+
+/// Returns a line for each znode that both the commit and somebody else changed; safe to print.
+pub fn conflict_texts(plan: &Plan) -> impl Iterator<Item = String> {
+    plan.conflicts.iter().map(|path| {
+        let path = escaped(path.as_str());
+        format!("conflict: {path} was also changed in ZooKeeper, and the commit wins")
+    })
+}
+
 /// Returns which znode must not be deleted, and why.
 pub fn protected_text(protected: &Protected) -> String {
     let (path, glob) = (
@@ -157,6 +174,12 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
     let blocked = !plan.obstacles.is_empty() || !plan.protected.is_empty();
     if plan.is_empty() && blocked {
         return "Nothing can be applied.".to_owned();
+    }
+    if plan.is_empty() && !plan.left.is_empty() {
+        return format!(
+            "Nothing to change: the drift of {} is kept.",
+            number(plan.left.len(), "znode")
+        );
     }
     if plan.is_empty() {
         return format!("Nothing to change: {} as the files say.", are(plan.unchanged));
@@ -267,6 +290,12 @@ impl<S: Sheet> Display<'_, S> {
     fn rest(&mut self, plan: &Plan) -> fmt::Result {
         for text in spared_texts(&plan.spared) {
             self.line(Colour::None, &format!("= {text}"))?;
+        }
+        if let Some(text) = kept_text(plan) {
+            self.line(Colour::None, &format!("= {text}"))?;
+        }
+        for text in conflict_texts(plan) {
+            self.line(Colour::Yellow, &format!("! {text}"))?;
         }
         for orphan in plan.orphans.iter().filter(|it| it.stays != Stays::Protected) {
             let (path, znodes) = (escaped(orphan.path.as_str()), number(orphan.znodes, "znode"));

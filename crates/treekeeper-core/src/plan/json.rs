@@ -68,8 +68,16 @@ pub fn write_plan_with(
     list(out, "changes", &places, |out, place| {
         let last_write = about.last_writes.get(*place).copied().flatten();
         let origin = about.origins.and_then(|origins| origins.at(*place));
-        write_change(out, &plan.changes[*place], (last_write, origin), secrets)
+        let change = &plan.changes[*place];
+        let is_conflict = plan.conflicts.contains(change.path());
+        write_change(out, change, (last_write, origin, is_conflict), secrets)
     })?;
+    if !plan.left.is_empty() {
+        write!(out, ",\n\"drift_kept\":{}", plan.left.len())?;
+        list(out, "kept", first(&plan.left, items_max), |out, change| {
+            string(out, change.path().as_str())
+        })?;
+    }
     list(out, "spared", first(&plan.spared, items_max), write_spared)?;
     list(out, "orphans", first(&plan.orphans, items_max), write_orphan)?;
     if !plan.protected.is_empty() {
@@ -111,6 +119,7 @@ pub(super) fn write_spared<W: Write>(out: &mut W, spared: &Spared) -> fmt::Resul
         SpareReason::HoldsRoleLocks => out.write_str(",\"reason\":\"holds-role-locks\"}"),
         SpareReason::Protected => out.write_str(",\"reason\":\"protected\"}"),
         SpareReason::HoldsProtected => out.write_str(",\"reason\":\"holds-protected\"}"),
+        SpareReason::HoldsOwned | SpareReason::Owned => out.write_str(",\"reason\":\"holds-owned\"}"),
     }
 }
 
@@ -143,7 +152,7 @@ pub(super) fn list<W: Write, T>(
 fn write_change(
     out: &mut impl Write,
     change: &Change,
-    (last_write, origin): (Option<LastWrite>, Option<Origin>),
+    (last_write, origin, is_conflict): (Option<LastWrite>, Option<Origin>, bool),
     secrets: Secrets<'_>,
 ) -> fmt::Result {
     write!(out, "{{\"action\":\"{}\",\"path\":", change.action())?;
@@ -184,6 +193,9 @@ fn write_change(
             ",\"mtime\":{},\"mzxid\":{}",
             last_write.mtime_ms, last_write.mzxid.0
         )?;
+    }
+    if is_conflict {
+        out.write_str(",\"conflict\":true")?;
     }
     if let Some(origin) = origin {
         write!(out, ",\"origin\":\"{}\"", origin.word())?;

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 
+use super::property::removed;
 use super::{Change, Plan};
-use crate::model::ZnodePath;
+use crate::model::{DesiredTree, ZnodePath, decode};
 
 /// A znode, and a digest of what is there now: the same change of others has the same mark.
 pub type Mark = (ZnodePath, u64);
@@ -33,6 +34,45 @@ impl Plan {
         self.leave(&others);
     }
 
+    /// Leaves out the changes of the znodes that are to stay as they are, unless another change needs them as parents.
+    /// Those znodes need not be readable.
+    pub fn keep_drift(&mut self, stays: impl Fn(&ZnodePath) -> bool) {
+        let (staying, wanted): (Vec<&Change>, Vec<&Change>) =
+            self.changes.iter().partition(|it| stays(it.path()));
+        let is_create = |change: &&Change| matches!(change, Change::Create { .. });
+        let created = wanted.into_iter().filter(is_create);
+        let parents: BTreeSet<ZnodePath> = created.flat_map(|change| ancestors(change.path())).collect();
+        let staying = staying
+            .into_iter()
+            .filter(|it| !is_create(it) || !parents.contains(it.path()));
+        let mut paths: Vec<ZnodePath> = staying.map(|change| change.path().clone()).collect();
+        paths.extend(self.denied.extract_if(.., |path| stays(path)));
+        self.leave(&paths);
+    }
+
+    /// Takes what was left out off the losses, which the delete budget judges.
+    pub fn discount_left(&mut self, desired: &DesiredTree) {
+        for change in &self.left {
+            let (znodes, properties) = match change {
+                Change::Delete { .. } => (1, 0),
+                Change::Set { path, old, data, .. } if !desired.is_mounted(path) => (
+                    0,
+                    removed(&decode(old).into_properties(), &decode(data).into_properties()),
+                ),
+                Change::Create { .. } | Change::Set { .. } => continue,
+            };
+            let holds = self.losses.iter_mut().filter(|loss| {
+                let is_above = change.path().prefixes().any(|prefix| prefix == &*loss.root);
+                is_above && loss.znodes >= znodes && loss.properties >= properties
+            });
+            if let Some(loss) = holds.max_by_key(|loss| loss.root.len()) {
+                loss.znodes -= znodes;
+                loss.properties -= properties;
+            }
+        }
+        self.losses.retain(|loss| loss.znodes + loss.properties > 0);
+    }
+
     /// Leaves out the changes of these znodes, and those that can't be made without them: what is created below one of
     /// them, and the deletion of what is above.
     fn leave(&mut self, paths: &[ZnodePath]) {
@@ -47,15 +87,16 @@ impl Plan {
             .filter(|change| matches!(change, Change::Create { .. }) && left.contains(change.path()))
             .map(|change| change.path().clone())
             .collect();
-        self.changes.retain(|change| {
+        let left_out = self.changes.extract_if(.., |change| {
             let path = change.path();
             let is_possible = match change {
                 Change::Create { .. } => !ancestors(path).any(|above| missing.contains(&above)),
                 Change::Set { .. } => true,
                 Change::Delete { .. } => !above.contains(path),
             };
-            is_possible && !left.contains(path)
+            !is_possible || left.contains(path)
         });
+        self.left.extend(left_out);
     }
 }
 

@@ -10,6 +10,7 @@ mod budget;
 mod diff;
 mod digest;
 pub mod display;
+mod drift;
 pub mod json;
 mod last_write;
 mod leave;
@@ -34,9 +35,10 @@ pub use added::added;
 pub use batch::{Batch, BatchLimits, TooLarge, Wire, batches, independent};
 pub use between::between;
 pub use budget::{DeleteBudget, Loss, Lost, OverBudget, ROOT_LOSSES_FREE};
-pub use diff::{DiffOptions, Ownership, Trim, diff, diff_again};
+pub use diff::{DiffOptions, Protections, Trim, diff, diff_again};
 pub use digest::{digest, inverse_digest};
 pub use display::{DisplayOptions, Style};
+pub use drift::{Commits, overwritten, undone};
 pub use last_write::{LastWrite, last_writes};
 pub use leave::Mark;
 pub use memory::Memory;
@@ -48,6 +50,8 @@ pub use secrets::Secrets;
 pub use spared::spared_texts;
 pub use tree_digest::TreeDigest;
 pub use unnamed::Unnamed;
+
+use std::collections::BTreeSet;
 
 use crate::model::{DataVersion, SharedBytes, ZnodePath, Zxid};
 
@@ -77,6 +81,10 @@ pub struct Plan {
     pub managed: usize,
     /// What it takes away from each top-level znode that loses anything.
     pub losses: Vec<Loss>,
+    /// The changes that were taken out, so that their drift stays; ordered as `changes`.
+    pub left: Vec<Change>,
+    /// Znodes that both the commit and somebody else changed; empty where all drift is overwritten.
+    pub conflicts: BTreeSet<ZnodePath>,
 }
 
 /// One write, with what it was planned against.
@@ -160,6 +168,10 @@ pub enum SpareReason {
     Protected,
     /// It is the topmost ancestor that stays only because of the protected znodes below it.
     HoldsProtected,
+    /// It is the topmost ancestor that stays only because of znodes below it that belong to an application.
+    HoldsOwned,
+    /// It belongs to an application; never reported.
+    Owned,
 }
 
 /// Why a plan cannot be applied.
@@ -235,20 +247,23 @@ pub struct Counts {
     pub delete: usize,
 }
 
-impl Plan {
-    /// Returns the number of changes of each kind.
-    pub fn counts(&self) -> Counts {
-        let create = self
-            .changes
-            .partition_point(|change| matches!(change, Change::Create { .. }));
-        let kept = self
-            .changes
-            .partition_point(|change| !matches!(change, Change::Delete { .. }));
+impl Counts {
+    /// Counts changes that are in the order of a plan.
+    pub fn of(changes: &[Change]) -> Counts {
+        let create = changes.partition_point(|change| matches!(change, Change::Create { .. }));
+        let kept = changes.partition_point(|change| !matches!(change, Change::Delete { .. }));
         Counts {
             create,
             set: kept - create,
-            delete: self.changes.len() - kept,
+            delete: changes.len() - kept,
         }
+    }
+}
+
+impl Plan {
+    /// Returns the number of changes of each kind.
+    pub fn counts(&self) -> Counts {
+        Counts::of(&self.changes)
     }
 
     /// Returns the creates, the sets and the deletes.

@@ -35,6 +35,9 @@ fn of_one(spared: &Spared) -> String {
         SpareReason::HoldsRoleLocks => format!("{path} stays: agents are queued for it"),
         SpareReason::Protected => format!("{path} stays: it is protected, and no tree file defined it"),
         SpareReason::HoldsProtected => format!("{path} stays: it holds protected znodes"),
+        SpareReason::HoldsOwned | SpareReason::Owned => {
+            format!("{path} stays: it holds an application's znodes")
+        }
     }
 }
 
@@ -45,6 +48,7 @@ fn of_many(first: &Spared, count: usize) -> String {
         SpareReason::HoldsRoleLocks => "agents are queued for them",
         SpareReason::Protected => "they are protected, and no tree file defined them",
         SpareReason::HoldsProtected => "they hold protected znodes",
+        SpareReason::HoldsOwned | SpareReason::Owned => "they hold an application's znodes",
     };
     format!(
         "{count} znodes stay, such as {}: {why}",

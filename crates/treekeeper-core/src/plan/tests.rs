@@ -41,6 +41,7 @@ fn desired(nodes: &[(&str, &str)], keep: &[&str]) -> DesiredTree {
     };
     let roots = Arc::new(names.map(|name| (name.into(), scope(name))).collect());
     DesiredTree {
+        ownership: Default::default(),
         tree,
         roots,
         mounted: Vec::new(),

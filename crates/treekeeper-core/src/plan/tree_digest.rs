@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use sha2::{Digest, Sha256};
 
 use super::digest::hexadecimal;
-use crate::model::{DesiredNode, DesiredTree, NodeId, RootScope, Tree};
+use crate::model::{DesiredNode, DesiredTree, NodeId, RootScope, RuleSource, Share, Tree};
 
 /// The SHA-256 of a top-level node and everything below it.
 type TreeHash = [u8; 32];
@@ -33,7 +33,7 @@ impl TreeDigest {
     }
 
     /// Returns the digest of another tree, with the hashes of the top-level nodes that it shares with this one.
-    pub(super) fn followed_by(&self, desired: &DesiredTree) -> TreeDigest {
+    pub fn followed_by(&self, desired: &DesiredTree) -> TreeDigest {
         let known =
             |place: Option<usize>| place.map_or_else(OnceLock::new, |place| self.0.hashes[place].clone());
         let places = desired.tree.places_in(&self.0.desired.tree);
@@ -77,6 +77,13 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
     for mounted in &desired.mounted {
         parts.add(mounted.at.as_str().as_bytes());
         parts.add(if mounted.trims { b"trimmed mount" } else { b"mount" });
+    }
+    // What mounts ignore is left out: it was in no digest of 0.2.0, and an upgrade must not look like a new tree.
+    for rule in desired.ownership.rules() {
+        if rule.source == RuleSource::Repository && rule.share != Share::MountIgnore {
+            parts.add(rule.written.as_bytes());
+            parts.add(rule.share.key().as_bytes());
+        }
     }
     hashes.for_each(|hash| parts.add(&hash));
     hexadecimal(&parts.finish())
@@ -141,6 +148,7 @@ mod tests {
             }
             let roots = Arc::new([("a".into(), scope)].into());
             let desired = DesiredTree {
+                ownership: Default::default(),
                 tree,
                 roots,
                 mounted: Vec::new(),

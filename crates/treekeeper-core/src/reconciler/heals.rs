@@ -25,7 +25,7 @@ const KEPT_BYTES_MAX: usize = 256 << 10;
 /// What was healed within the last hour.
 #[derive(Clone, Debug, Default)]
 pub struct Heals {
-    /// The commit that was healed to: another one is another wish.
+    /// The commit that was healed to: with another one, only contested znodes are remembered.
     commit: Option<Revision>,
     /// The number of heals, and when the last one was, counted from an hour before the daemon started: so long may one
     /// of the leader before be ago.
@@ -119,13 +119,28 @@ impl Heals {
         self.inherited.retain(|path, _| is_kept(path));
     }
 
+    /// Forgets what was healed at the znodes that a sync has changed: their new values have not been contested.
+    pub fn deployed(&mut self, plan: &Plan) {
+        let changed: BTreeSet<&ZnodePath> = plan.changes.iter().map(|change| change.path()).collect();
+        self.done.retain(|(path, _), _| !changed.contains(path));
+        self.inherited.retain(|path, _| !changed.contains(path));
+    }
+
+    /// Returns the znodes that the data of [`HEALS_PATH`] say are no longer healed.
+    pub fn contested(data: &[u8], clock: Timestamp) -> Vec<ZnodePath> {
+        let healed = Heals::inherited(data, Moment::ZERO, clock).inherited.into_iter();
+        healed
+            .filter(|(_, (count, _))| *count > PAUSES.len())
+            .map(|(path, _)| path)
+            .collect()
+    }
+
     /// Judges what a plan of the deployed commit would revert.
     pub fn judge(&mut self, plan: &Plan, commit: &Revision, bounds: &Bounds, now: Moment) -> Verdict {
         if self.commit.as_ref() != Some(commit) {
-            *self = Heals {
-                commit: Some(commit.clone()),
-                ..Heals::default()
-            };
+            self.commit = Some(commit.clone());
+            self.done.retain(|_, (count, _)| *count > PAUSES.len());
+            self.inherited.retain(|_, (count, _)| *count > PAUSES.len());
         }
         let now = now + REMEMBERED;
         let is_recent = |(_, last): &(usize, Moment)| now.saturating_sub(*last) < REMEMBERED;

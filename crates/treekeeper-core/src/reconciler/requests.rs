@@ -65,7 +65,10 @@ mod tests {
     #[test]
     fn requests_are_known_by_their_names_and_orders_expire() {
         let order = Order {
-            what: What::Sync { force: false },
+            what: What::Sync {
+                force: false,
+                no_backup: false,
+            },
             by: "jim".to_owned(),
             reason: None,
         };

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::model::{Revision, printable};
+use crate::model::{OwnershipRule, Revision, RuleSource, Share, printable};
 
 /// What was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -52,6 +52,34 @@ pub struct DeployedReport {
     pub at: String,
 }
 
+/// Why a znode belongs to an application.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OwnerReport {
+    pub rule: Share,
+    pub glob: String,
+    pub source: RuleSource,
+    /// What that means; safe to print.
+    #[serde(skip)]
+    pub text: String,
+}
+
+impl OwnerReport {
+    /// Returns the report of the rule that counts for a znode.
+    pub fn of(rule: &OwnershipRule) -> OwnerReport {
+        OwnerReport {
+            rule: rule.share,
+            glob: rule.written.to_string(),
+            source: rule.source,
+            text: rule.to_string(),
+        }
+    }
+
+    /// Returns whether the data are the application's even if a file defines the znode.
+    pub fn has_data(&self) -> bool {
+        self.rule >= Share::CreateOnly
+    }
+}
+
 /// How the live tree compares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -99,6 +127,9 @@ pub struct DefinedReport {
     /// The deployment that introduced it.
     pub deployed: Option<DeployedReport>,
     pub live: LiveWord,
+    /// The rule that leaves it to an application.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub owner: Option<OwnerReport>,
     /// The property that was asked for as plans show it, secrets masked.
     #[serde(skip)]
     pub property_text: Option<String>,
@@ -115,6 +146,9 @@ pub struct UndefinedZnode {
     /// Always false.
     pub defined: bool,
     pub why: UndefinedWord,
+    /// The rule that leaves it to an application.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub owner: Option<OwnerReport>,
     /// The session that owns it, if it is ephemeral.
     #[serde(skip)]
     pub session: Option<i64>,
@@ -131,6 +165,8 @@ pub enum UndefinedWord {
     Orphan,
     /// Another client created it where files decide.
     Extra,
+    /// `[ownership]` or a mount's `ignore` leaves it to an application.
+    Application,
     /// It is not managed.
     #[serde(rename = "foreign")]
     Unmanaged,
@@ -160,6 +196,7 @@ impl UndefinedZnode {
             revision: revision.as_str().to_owned(),
             defined: false,
             why,
+            owner: None,
             session,
         }
     }
@@ -212,6 +249,10 @@ impl UndefinedZnode {
                 "it was created elsewhere: `treekeeper plan` shows whether the next sync deletes it"
                     .to_owned()
             }
+            UndefinedWord::Application => {
+                let rule = self.owner.as_ref().map_or("", |owner| &owner.text);
+                format!("it belongs to an application, and {rule}")
+            }
             UndefinedWord::Unmanaged => "it is not managed, and never written".to_owned(),
         };
         format!(
@@ -247,7 +288,11 @@ impl DefinedReport {
             Some(DeployedReport { commit, by, at }) => format!("synced  {commit} by {by} at {at}\n"),
             None => "synced  not yet\n".to_owned(),
         });
+        if let Some(owner) = &self.owner {
+            out.push_str(&format!("owner   an application: {}\n", owner.text));
+        }
         out.push_str(match self.live {
+            _ if self.owner.is_some() => "",
             LiveWord::Same => "live    as in the files\n",
             // A difference from something that is not deployed is not drift.
             LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    not so\n",

@@ -4,6 +4,7 @@ use super::remedies::{Command, sentence};
 use crate::code::Code;
 use crate::gate::{Absence, Blocker, MissingHost};
 use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
+use crate::model::{ZnodePath, printable};
 
 /// One reason; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,19 @@ pub fn remedies(blockers: &[Blocker], command: Command) -> Vec<String> {
     said
 }
 
+/// Returns a line for each znode with drift, up to a bound.
+fn drifted(paths: &[ZnodePath]) -> Vec<String> {
+    const LISTED_MAX: usize = 100;
+    let listed = paths
+        .iter()
+        .take(LISTED_MAX)
+        .map(|path| printable(path.as_str()).into_owned());
+    let more = paths.len().saturating_sub(LISTED_MAX);
+    listed
+        .chain((more > 0).then(|| format!("and {more} more")))
+        .collect()
+}
+
 /// Returns further lines: what would be lost, or the hosts that report an error when the cluster is stopped.
 fn details(blocker: &Blocker) -> Vec<String> {
     match blocker {
@@ -61,8 +75,12 @@ fn details(blocker: &Blocker) -> Vec<String> {
         Blocker::TooManyDeletes(over) => over.details(),
         Blocker::NotTakenOver(unnamed) => unnamed.details(),
         Blocker::Absent(Absence::Missing(hosts)) if hosts.len() > 1 => missing(hosts),
+        Blocker::Drift(paths) if paths.len() > 1 => drifted(paths),
+        Blocker::Vetoed { output, .. } => output.clone(),
         Blocker::NotConverged { .. }
         | Blocker::Absent(_)
+        | Blocker::Drift(_)
+        | Blocker::NoBackup { .. }
         | Blocker::History { .. }
         | Blocker::OtherRepository { .. }
         | Blocker::OtherMeaning { .. }

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::blockers::{Reason, reasons, reasons_with_hosts_counted, remedies};
 use super::check::ServerCheck;
+use super::counted;
 use super::diagnostics::{self, NOTHING_WRITTEN};
 use super::line::{self, Line, Word};
 use super::lock::CandidateReport;
@@ -12,7 +13,7 @@ use super::reply::{OutcomeWord, SCHEMA};
 use super::snapshot::SnapshotReport;
 use crate::code::Code;
 use crate::gate::Blocker;
-use crate::operation::{LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
+use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
 use crate::plan::saved::StaleItem;
 
 /// Stale items that are listed; more would hide the first.
@@ -36,6 +37,9 @@ pub struct Ending {
     /// Which new znodes are not open to everybody, by ACL.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub restricted: Vec<Restricted>,
+    /// What became, or would become, of overwritten znodes that git cannot give back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Backup>,
     /// The commit, once it was resolved.
     pub commit: Option<String>,
     /// Deprecated: the name that 0.1.0 had for `commit`.
@@ -86,6 +90,7 @@ impl Ending {
             waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
             warnings: [receipt.warnings.as_slice(), &receipt.notes].concat(),
             restricted: receipt.restricted.clone(),
+            backup: receipt.backup.clone(),
             commit: receipt.revision.as_ref().map(ToString::to_string),
             revision: receipt.revision.as_ref().map(ToString::to_string),
             stays_at: receipt.stays_at.as_ref().map(ToString::to_string),
@@ -173,6 +178,7 @@ fn codes(receipt: &Receipt) -> Vec<Code> {
 /// Returns what to print about an ending besides its data, in the words of `command`.
 pub fn lines(receipt: &Receipt, secrets: &[String], command: Command) -> Vec<Line> {
     let mut lines: Vec<Line> = receipt.warnings.iter().cloned().map(Line::Warning).collect();
+    lines.extend(backup(receipt));
     lines.extend(match &receipt.outcome {
         Outcome::InSync | Outcome::Planned | Outcome::Applied => Vec::new(),
         Outcome::Refused(found) => refused(found, command),
@@ -187,6 +193,18 @@ pub fn lines(receipt: &Receipt, secrets: &[String], command: Command) -> Vec<Lin
         }
     });
     lines
+}
+
+/// Returns the sentence about the backup that an operation has made, or that its plan needs.
+pub fn backup(receipt: &Receipt) -> Option<Line> {
+    let backup = receipt.backup.as_ref().filter(|backup| backup.znodes > 0)?;
+    let znodes = counted(backup.znodes, "znode");
+    Some(Line::Text(match backup.number {
+        Some(number) => {
+            format!("Saved {znodes} in backup {number}: `treekeeper restore {number}` puts the data back.")
+        }
+        None => format!("note: {znodes} would be backed up first, since git cannot give the data back"),
+    }))
 }
 
 /// Returns what refuses a sync, and who lifts it.

@@ -1,17 +1,21 @@
-//! The last deployments, newest first.
+//! The last deployments, heals and edits, newest first.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::counted;
 use crate::model::history::{Entry, Kind, Recorded};
-use crate::model::printable;
+use crate::model::{listed, printable};
 
 /// The deployments in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HistoryReport {
     /// Newest first.
     pub deployments: Vec<Deployment>,
+    /// The numbers of backups whose entries have left the history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub older_backups: Vec<u64>,
 }
 
 /// One entry of the history.
@@ -46,6 +50,23 @@ pub struct KnownDeployment {
     pub duration_ms: i64,
     /// The digest of the plan that would undo it.
     pub inverse: Option<String>,
+    /// The number of znodes that it backed up.
+    pub saved: usize,
+    /// Whether it wrote its backup and did not finish; the counts are then those of its plan.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
+    /// The znodes of its backup, if they were asked for and it is still stored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backup: Vec<SavedZnode>,
+}
+
+/// A znode in a backup; never its content.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SavedZnode {
+    pub path: String,
+    pub bytes: usize,
+    /// Whether the operation deleted it.
+    pub deleted: bool,
 }
 
 /// What git knows of commits, by their ids.
@@ -62,6 +83,9 @@ pub struct CommitReport {
     pub signer: Option<String>,
 }
 
+/// Older backups that are listed by number.
+const OLDER_SHOWN_MAX: usize = 20;
+
 const HEAD: [&str; 7] = ["no", "commit", "when", "kind", "changes", "took", "by"];
 /// The columns of numbers, which are right-aligned.
 const NUMBERS: [usize; 2] = [0, 5];
@@ -71,6 +95,7 @@ impl HistoryReport {
     pub fn of(recorded: &[Recorded]) -> HistoryReport {
         HistoryReport {
             deployments: recorded.iter().rev().map(Deployment::of).collect(),
+            older_backups: Vec::new(),
         }
     }
 
@@ -94,6 +119,13 @@ impl HistoryReport {
                 text.push_str(&format!("(number {number} cannot be read: {unreadable})\n"));
             }
         }
+        if !self.older_backups.is_empty() {
+            let numbers: Vec<String> = self.older_backups.iter().rev().map(u64::to_string).collect();
+            text.push_str(&format!(
+                "(older backups: {})\n",
+                listed(&numbers, OLDER_SHOWN_MAX)
+            ));
+        }
         text
     }
 }
@@ -113,19 +145,46 @@ impl KnownDeployment {
             deleted: entry.deleted,
             duration_ms: entry.duration_ms(recorded.created_ms),
             inverse: entry.inverse.clone(),
+            saved: entry.saved,
+            interrupted: entry.interrupted,
+            backup: Vec::new(),
         }
     }
 
     /// Returns what was deployed, by whom and when, as the line above its changes.
     pub fn title(&self) -> String {
-        let text = format!(
-            "{:.12}, deployed by {} at {} ({})",
-            self.commit,
-            self.by,
-            self.at,
-            self.kind.word()
-        );
+        let (commit, by, at, kind) = (&self.commit, &self.by, &self.at, self.kind_text());
+        let text = match self.is_deployment() {
+            true => format!("{commit:.12}, deployed by {by} at {at} ({kind})"),
+            false => format!("{kind} by {by} at {at}"),
+        };
         printable(&text).into_owned()
+    }
+
+    /// Returns whether it deployed its commit.
+    pub fn is_deployment(&self) -> bool {
+        self.kind.is_deployment() && !self.interrupted
+    }
+
+    /// Returns its kind, and whether it is incomplete.
+    pub fn kind_text(&self) -> String {
+        let end = if self.interrupted { " (incomplete)" } else { "" };
+        format!("{}{end}", self.kind.word())
+    }
+
+    /// Returns the lines about its backup; safe to print.
+    pub fn backup_lines(&self) -> Vec<String> {
+        let (number, znodes) = (self.number, counted(self.saved, "znode"));
+        let head = match (self.saved, self.backup.is_empty()) {
+            (0, _) => return Vec::new(),
+            (_, true) => format!("Its backup of {znodes} is no longer stored."),
+            (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` puts back:"),
+        };
+        let lines = self.backup.iter().map(|it| {
+            let (path, bytes) = (printable(&it.path), counted(it.bytes, "byte"));
+            format!("  {} {path} ({bytes})", if it.deleted { '-' } else { '~' })
+        });
+        [head].into_iter().chain(lines).collect()
     }
 
     /// Returns how long it took, in words.
@@ -161,13 +220,17 @@ impl Deployment {
         let Deployment::Known(known) = self else {
             return None;
         };
+        let saved = match known.saved {
+            0 => String::new(),
+            saved => format!(", {saved} saved"),
+        };
         let plain = |text: &str| printable(text).into_owned();
         Some([
             known.number.to_string(),
             plain(&known.commit.chars().take(12).collect::<String>()),
             plain(&known.at),
-            known.kind.word().to_owned(),
-            format!("+{} ~{} -{}", known.created, known.changed, known.deleted),
+            known.kind_text(),
+            format!("+{} ~{} -{}{saved}", known.created, known.changed, known.deleted),
             took(known.duration_ms),
             plain(&known.by),
         ])

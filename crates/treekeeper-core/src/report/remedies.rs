@@ -103,6 +103,17 @@ fn lifting(lift: &Lift, command: Command) -> String {
                 .to_owned()
         }
         (Lift::Protection(protected_by), _) => protected(*protected_by).to_owned(),
+        (Lift::Drift, _) => {
+            "`treekeeper diff` shows the drift and `treekeeper capture` writes it into a clone; add `--on-drift keep` to \
+             leave it, or `--on-drift overwrite` to revert it"
+                .to_owned()
+        }
+        (Lift::Backup, _) => {
+            "raise `bytes_max` in [backup] or allow writing to /treekeeper/backups; an admin can sync without a backup: \
+             `treekeeper sync --no-backup`"
+                .to_owned()
+        }
+        (Lift::Veto, _) => "fix what the command reports, or change [[before_sync]] in the configuration".to_owned(),
         (Lift::FirstSync(roots), _) => first_sync(roots, command),
         (Lift::DeleteBudget(planned), Command::Edit | Command::Rollback) => {
             format!("read the plan (`--dry-run`), then allow it once: add `--allow-delete {planned}`")

@@ -26,6 +26,8 @@ pub fn step(request: &Request) -> String {
             "takes the cluster lock, after which all that was read so far is read again".to_owned()
         }
         Request::Observe(scope) => observe(scope),
+        Request::Approve(_) => "runs the [[before_sync]] commands on the plan".to_owned(),
+        Request::ReadStore(_) => "lists the backups, and reads the ACLs of the znodes to back up".to_owned(),
         Request::Commit(commitment) => commit(commitment),
         Request::CheckOnServer { .. } => {
             "asks the server about the plan, in transactions that can't be applied".to_owned()

@@ -4,7 +4,7 @@ use super::counted;
 use super::line::Line;
 use crate::model::{listed, printable};
 use crate::operation::{Outcome, Receipt};
-use crate::plan::display::escaped;
+use crate::plan::display::{conflict_texts, escaped, kept_text};
 use crate::plan::{Change, Counts, Orphan, Plan, Stays, spared_texts};
 
 /// How many ACLs are reported; more would hide what was done.
@@ -56,6 +56,10 @@ pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
     }
     let spared = spared_texts(&plan.spared).into_iter();
     lines.extend(spared.map(|text| Line::Text(format!("note: {text}"))));
+    let drift = kept_text(plan)
+        .into_iter()
+        .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
+    lines.extend(drift.map(|text| Line::Text(format!("note: {text}"))));
     lines.extend(restricted(receipt).into_iter().map(Line::Text));
     lines.extend(orphans(&plan.orphans));
     lines.push(Line::Text(applied(receipt, plan, verb)));

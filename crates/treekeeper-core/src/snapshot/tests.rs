@@ -222,6 +222,7 @@ fn desired(data: &str) -> DesiredTree {
     tree.add(crm, "raw", content(b"\xff\x00"));
     let roots = [("crm".into(), RootScope::Trim)];
     DesiredTree {
+        ownership: Default::default(),
         tree,
         roots: Arc::new(roots.into()),
         mounted: Vec::new(),

@@ -207,6 +207,9 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Protected { .. } => "protected",
         Blocker::NoFiles { .. } => "no-files",
         Blocker::OtherCluster(_) => "other-cluster",
+        Blocker::Drift(_) => "drift",
+        Blocker::NoBackup { .. } => "no-backup",
+        Blocker::Vetoed { .. } => "before-sync",
     }
 }
 
@@ -218,6 +221,18 @@ fn example(name: &str) -> String {
 #[test]
 fn every_refusal_is_explained_in_its_own_words() {
     let blockers = [
+        Blocker::Drift(vec![
+            ZnodePath::parse("/configs/books/managed-schema.xml").unwrap(),
+        ]),
+        Blocker::NoBackup {
+            znodes: 3,
+            why: treekeeper_core::operation::Unsaved::TooLarge(1_000).to_string(),
+        },
+        Blocker::Vetoed {
+            program: "/usr/local/bin/check-plan".to_owned(),
+            how: "ended with exit status: 1".to_owned(),
+            output: Vec::new(),
+        },
         Blocker::Stopped {
             note: Some("by ops@bastion since 2026-01-02T03:04:05Z: the database is being moved".to_owned()),
             since: None,

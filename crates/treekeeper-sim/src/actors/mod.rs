@@ -35,7 +35,7 @@ pub use operator::{operator, resume, unpin};
 pub use restorer::restorer;
 pub use treekeeper::{Ask, drive, sync, treekeeper};
 
-use crate::checker::Who;
+use crate::checker::{DataRules, Who};
 use crate::repository::Repository;
 use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, Micros};
@@ -97,6 +97,8 @@ pub struct Setting {
     pub hosts: HostRules,
     /// How many hosts may deploy at once.
     pub parallel_max: Option<usize>,
+    /// What belongs to applications, and how much room backups have.
+    pub data: DataRules,
     /// The deliberate bug.
     pub bug: Option<Bug>,
 }

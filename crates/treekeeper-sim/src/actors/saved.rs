@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::model::{HashKey, Overlay};
+use treekeeper_core::model::{HashKey, OnDrift, Overlay};
 use treekeeper_core::operation::Receipt;
 use treekeeper_core::plan::saved::{SavedPlan, Saving, write};
 
@@ -20,7 +20,7 @@ pub struct Saved {
 }
 
 /// Saves the plan of a receipt and reads it back; `None` if the receipt has no plan.
-pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool) -> Option<Saved> {
+pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool, on_drift: OnDrift) -> Option<Saved> {
     let (plan, base, revision) = (
         receipt.plan.as_ref()?,
         receipt.base.as_ref()?,
@@ -36,6 +36,7 @@ pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool) -> Option<S
         path: ".",
         overlay: Overlay::Merge,
         prune_roots,
+        on_drift,
         bump: scene.setting.bump,
         refused_by: &[],
         key: HashKey::new([7; 16]),

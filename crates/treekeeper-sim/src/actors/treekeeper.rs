@@ -7,9 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::gate::{Blocker, Policy};
+use treekeeper_core::layer::Rules;
 use treekeeper_core::layer::{LayerLimits, merge_at};
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::{Bump, Grants, Intent, Overlay, RootScope, Text, Value, ZnodePath};
+use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
+use treekeeper_core::operation::BackupRules;
 use treekeeper_core::operation::{Context, Edit, EditOptions, Mode, Operation, SyncOptions, Wanted};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, Mark, Trim};
 use treekeeper_core::report::drift::Compared;
@@ -32,6 +35,7 @@ pub struct Ask {
     pub mode: Option<Mode>,
     /// `--repair`.
     pub repair: bool,
+    pub on_drift: OnDrift,
     /// `rollback` to this commit.
     pub rollback: Option<String>,
     pub grants: Grants,
@@ -123,10 +127,18 @@ fn drawn(scene: &Rc<Scene>, granted: Ask) -> Ask {
         let line = scene.repository.line(&scene.repository.tip().revision);
         line[world.below(line.len() as u64) as usize].clone()
     });
+    let repair = world.below(6) == 0;
+    let on_drift = match (&granted.saved, world.below(8)) {
+        (Some(saved), _) => saved.plan.options.on_drift,
+        (None, 0 | 1) if !repair => OnDrift::Keep,
+        (None, 2) if !repair => OnDrift::Refuse,
+        (None, _) => OnDrift::Overwrite,
+    };
     Ask {
         mode,
         rollback,
-        repair: world.below(6) == 0,
+        repair,
+        on_drift,
         asks_server: world.below(2) == 0,
         grants: Grants {
             force: granted.grants.force || world.below(12) == 0,
@@ -144,7 +156,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
     // At random, a shown plan is saved and applied in place of the next sync.
     let keeps = driven.ending == checker::Ending::Planned && scene.world.below(2) == 0;
     let saved = keeps
-        .then(|| save(scene, &driven.receipt, asked.grants.prune_roots))
+        .then(|| save(scene, &driven.receipt, asked.grants.prune_roots, asked.on_drift))
         .flatten();
     let mut ask = Ask {
         saved,
@@ -169,7 +181,10 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             Blocker::Pinned { .. }
             | Blocker::Protected { .. }
             | Blocker::OtherCluster(_)
-            | Blocker::NoFiles { .. } => {}
+            | Blocker::NoFiles { .. }
+            | Blocker::Drift(_)
+            | Blocker::NoBackup { .. }
+            | Blocker::Vetoed { .. } => {}
         }
     }
     ask
@@ -209,6 +224,7 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         locks: locks(lock),
         is_dry: mode != Mode::Apply,
         only: None,
+        keeps: ask.on_drift == OnDrift::Keep,
         follows: ask.daemon.is_some() && ask.again.is_none(),
         heals: ask.daemon.filter(|_| ask.again.is_some()),
     };
@@ -265,8 +281,23 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
             Some(Bug::TakeOverForgotten) => crate::generate::roots(),
             _ => Vec::new(),
         },
+        on_drift: match scene.setting.bug {
+            Some(Bug::DriftOverwritten) => OnDrift::Overwrite,
+            _ => ask.on_drift,
+        },
+        rules: Rules {
+            ownership: ownership(scene),
+            ..Rules::default()
+        },
         ..SyncOptions::default()
     }
+}
+
+fn ownership(scene: &Rc<Scene>) -> Ownership {
+    let globs = checker::OWNED.into_iter().zip([Share::Ignore, Share::CreateOnly]);
+    let rules =
+        globs.filter_map(|(glob, share)| OwnershipRule::parse(glob, share, RuleSource::Configuration).ok());
+    Ownership::new(rules.filter(|_| scene.setting.data.has_ownership).collect())
 }
 
 /// Returns the directory that a sync reads: in some scenes not always the same one, as if two syncers were configured
@@ -344,6 +375,11 @@ fn context(scene: &Rc<Scene>) -> Context {
             false => setting.protect.clone(),
         },
         secrets: Vec::new(),
+        backup: BackupRules {
+            bytes_max: if setting.data.is_store_small { 600 } else { 1 << 24 },
+            ..BackupRules::default()
+        },
+        before_sync: Vec::new(),
         hosts: setting.hosts.clone(),
         batch_limits: BatchLimits {
             transaction_bytes_max,

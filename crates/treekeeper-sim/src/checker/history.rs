@@ -1,6 +1,7 @@
 //! Checks what a sync writes about itself: its history entry, and the pin of a rollback.
 
-use memkeeper::database::{Applied, Transaction};
+use super::data::{BACKUPS, EDITS};
+use memkeeper::database::{Applied, Data, Transaction};
 use serde_json::Value;
 
 use super::judge::Said;
@@ -133,27 +134,30 @@ impl Checker {
         self.records[operation.0].changed = changed;
         // It counts what a restore has undone meanwhile, entries too, since it can't know.
         let is_counted = self.records[operation.0].restored.is_none();
-        let numbers: Vec<u64> = self
-            .mirror
-            .children(HISTORY)
-            .filter_map(|(name, _)| name.parse().ok())
-            .collect();
-        let mut entries = Vec::new();
-        let mut gone = Vec::new();
-        for change in transaction.changes.iter().filter(is_entry) {
-            match change {
-                Applied::Created(path, data, 0) => entries.push((number(path), Some(data))),
-                Applied::Deleted(path) => gone.push(number(path)),
-                _ => entries.push((None, None)),
-            }
-        }
+        let listed = |ring| -> Vec<u64> {
+            let names = self.mirror.children(ring);
+            names
+                .filter_map(|(name, _)| name.split('-').next()?.parse().ok())
+                .collect()
+        };
+        let numbers = listed(HISTORY);
+        let Written {
+            entries,
+            gone,
+            reserved,
+            deployments,
+        } = written(transaction);
+        let highest = |rings: &[&'static str]| rings.iter().flat_map(|ring| listed(ring)).max().unwrap_or(0);
+        let (least, most) = (
+            highest(&[HISTORY, EDITS]) + 1,
+            highest(&[HISTORY, EDITS, BACKUPS]) + 1,
+        );
         let mut faults = Vec::new();
         if entries.len() != usize::from(is_end) {
             faults.push(format!("writes {} entries", entries.len()));
         }
         for (number, data) in &entries {
-            let next = numbers.iter().max().unwrap_or(&0) + 1;
-            if *number < Some(next) || (is_counted && *number > Some(next)) {
+            if *number != reserved && (*number < Some(least) || (is_counted && *number > Some(most))) {
                 faults.push(format!("writes the entry {number:?} after {:?}", numbers.last()));
             }
             let entry: Value = data
@@ -165,17 +169,56 @@ impl Checker {
                 faults.push(format!("did {changed:?} of {revision} and notes {entry}"));
             }
         }
-        let surplus = (numbers.len() + entries.len()).saturating_sub(ENTRIES_MAX);
+        let surplus = (numbers.len() + deployments).saturating_sub(ENTRIES_MAX);
         let are_old = gone.iter().all(|number| {
             number.is_some_and(|number| numbers.iter().filter(|n| **n < number).count() < surplus)
         });
         // Several may go at once, so that a ring that another client filled shrinks again.
-        if gone.len() > surplus || !are_old || (surplus > 0 && gone.is_empty() && is_end) {
+        if gone.len() > surplus || !are_old || (surplus > 0 && gone.is_empty() && deployments > 0) {
             faults.push(format!("takes {gone:?} out of {numbers:?}"));
         }
         for fault in faults {
             self.blame("history", format!("sync {} {fault}", operation.0));
         }
+    }
+}
+
+/// What a transaction writes to the two rings.
+struct Written<'a> {
+    entries: Vec<(Option<u64>, Option<&'a Data>)>,
+    /// The deployments that fall out.
+    gone: Vec<Option<u64>>,
+    /// The provisional entry that it replaces.
+    reserved: Option<u64>,
+    /// How many of the entries are in the ring of deployments.
+    deployments: usize,
+}
+
+fn written(transaction: &Transaction) -> Written<'_> {
+    let (mut entries, mut gone, mut reserved) = (Vec::new(), Vec::new(), None);
+    let mut deployments = 0;
+    for change in transaction.changes.iter().filter(is_entry) {
+        let is_edit = path_of(change).starts_with(EDITS);
+        match change {
+            Applied::Created(path, data, 0) => {
+                entries.push((number(path), Some(data)));
+                deployments += usize::from(!is_edit);
+            }
+            // The entry that a backup has reserved is completed, or moves to the deployments.
+            Applied::Set(path, data) if is_edit => {
+                entries.push((number(path), Some(data)));
+                reserved = number(path);
+            }
+            Applied::Deleted(path) if is_edit => reserved = reserved.max(number(path)),
+            Applied::Deleted(path) => gone.push(number(path)),
+            _ => entries.push((None, None)),
+        }
+    }
+    Written {
+        entries,
+        gone,
+        reserved,
+        deployments,
     }
 }
 
@@ -188,9 +231,12 @@ fn state_of(transaction: &Transaction) -> Option<Value> {
 }
 
 fn is_entry(change: &&Applied) -> bool {
-    path_of(change)
-        .strip_prefix(HISTORY)
-        .is_some_and(|rest| rest.len() > 1)
+    let is_in = |ring| {
+        path_of(change)
+            .strip_prefix(ring)
+            .is_some_and(|rest| rest.len() > 1)
+    };
+    is_in(HISTORY) || is_in(EDITS)
 }
 
 fn number(path: &str) -> Option<u64> {

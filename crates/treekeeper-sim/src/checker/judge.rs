@@ -1,5 +1,6 @@
 //! Checks one transaction of a treekeeper: whether it may write at all, and whether each write is called for.
 
+use super::data::is_record;
 use memkeeper::database::{Applied, Transaction};
 use serde_json::Value;
 
@@ -26,14 +27,18 @@ const GRACE: u64 = 2 * TICK;
 impl Checker {
     /// Checks a transaction before it is applied; returns whether it writes more than the lock.
     pub(super) fn judge(&mut self, operation: Operation, transaction: &Transaction) -> bool {
-        let mut is_real = false;
+        let (mut is_real, mut has_records) = (false, false);
         for change in &transaction.changes {
             let path = path_of(change);
             if is_candidate(path) {
                 self.judge_candidate(operation, change, transaction.session.0);
             } else if !self.is_preparation(change) && !path.starts_with(LEADERS) {
-                is_real = true;
+                is_real |= !is_record(path);
+                has_records |= is_record(path);
             }
+        }
+        if has_records {
+            self.judge_fence(operation, transaction.session.0);
         }
         if !is_real {
             return false;
@@ -155,6 +160,9 @@ impl Checker {
         for change in &transaction.changes {
             let path = path_of(change).to_owned();
             let root = root_of(&path);
+            if is_record(&path) || self.is_preparation(change) {
+                continue;
+            }
             if !is_candidate(&path) && ["hosts", "treekeeper", "ZktoolsLocks", "hosts-lock"].contains(&root) {
                 self.blame("I8", format!("edit {} wrote {path}", operation.0));
             }
@@ -192,6 +200,7 @@ impl Checker {
         }
         self.judge_losses(operation, transaction, &said);
         self.judge_takeover(operation, &said);
+        self.note_kept_from(operation);
         for change in &transaction.changes {
             if self.is_of_the_tree(change) {
                 self.judge_change(operation, change, &said);
@@ -231,7 +240,7 @@ impl Checker {
         let path = path_of(change);
         let is_own =
             is_candidate(path) || [HOSTS, STATE, ROOTS, ROLLOUT].contains(&path) || path.starts_with(HISTORY);
-        !is_own && !self.is_preparation(change)
+        !is_own && !is_record(path) && !path.starts_with(LEADERS) && !self.is_preparation(change)
     }
 
     /// I2: `/hosts` names the commit from the last change on, and False from the first; its other properties
@@ -324,6 +333,7 @@ impl Checker {
         let path = path_of(change).to_owned();
         self.judge_blind(operation, change);
         self.judge_heal(operation, change);
+        self.judge_owner(operation, change, &said.revision);
         let prunes = self.records[operation.0].permit.prune_roots
             || (self.granted.prune_roots && self.is_granted_to(&said.revision));
         let is_meant = self.records[operation.0].permit.only.as_ref();

@@ -1,15 +1,17 @@
-//! The independent checker: tests every transaction against I1 to I12 of docs/internals/reliability.md.
+//! The independent checker: tests every transaction against I1 to I14 of docs/internals/reliability.md.
 //!
 //! It knows what a commit means from the model that the commit was printed from, and decodes node data
 //! itself. It must never use the code that it checks: nothing here names `treekeeper_core`.
 
 mod daemon;
+mod data;
 mod history;
 mod judge;
 mod losses;
 mod mirror;
 mod operator;
 mod past;
+mod record;
 mod remembered;
 mod reported;
 mod rollout;
@@ -28,8 +30,11 @@ use crate::time::Micros;
 use mirror::{Content, Mirror, Moment};
 
 pub use daemon::{DaemonId, Published, Standing};
+pub use data::{DataRules, OWNED};
 pub use mirror::path_of;
 pub use past::Past;
+pub use record::Permit;
+use record::Record;
 pub use reported::{Ended, Ending};
 
 /// The node that holds the version of all hosts.
@@ -65,78 +70,6 @@ pub enum Who {
     Agent,
     /// Any other client.
     OtherClient,
-}
-
-/// What an operation may do.
-#[derive(Clone, Debug, Default)]
-pub struct Permit {
-    /// It edits part of the tree by hand.
-    pub is_edit: bool,
-    /// It overrides ALL STOP and convergence.
-    pub force: bool,
-    /// It may go against history.
-    pub any_history: bool,
-    /// It may take over from a sync that reads the files in another way.
-    pub adopt: bool,
-    /// It goes back to a commit, wherever the cluster is pinned.
-    pub is_rollback: bool,
-    /// A commit with the tree of the deployed one does not change the version.
-    pub bumps_by_tree: bool,
-    /// It deletes top-level nodes that are no longer defined.
-    pub prune_roots: bool,
-    /// How many nodes it may delete in any case.
-    pub deletes_max: usize,
-    /// How many nodes it may delete, and how many properties it may remove, because an operator allowed it.
-    pub allow_delete: usize,
-    /// How many locks it takes.
-    pub locks: usize,
-    /// It must not write at all.
-    pub is_dry: bool,
-    /// The only znodes of the tree that it may write: those of a saved plan.
-    pub only: Option<BTreeSet<String>>,
-    /// It deploys the newest commit of the branch, whatever it was asked for before.
-    pub follows: bool,
-    /// It reverts what others have changed, for this daemon.
-    pub heals: Option<DaemonId>,
-}
-
-/// What is known about one operation.
-#[derive(Clone, Debug, Default)]
-struct Record {
-    permit: Permit,
-    begun: Micros,
-    /// The place of the branch's newest commit when it began.
-    tip: usize,
-    /// The data version of `/hosts` at the None that was read first.
-    stop_read: Option<i32>,
-    has_read: bool,
-    /// When reading the tree began and ended.
-    observed: (Moment, Moment),
-    candidates: Vec<String>,
-    /// Whether one of them was deleted or revoked.
-    is_fenced_off: bool,
-    /// Hosts that were at another version during the read.
-    unconverged: BTreeSet<String>,
-    is_reading: bool,
-    /// Transactions that changed more than the lock.
-    writes: usize,
-    /// Transactions that ended a sync.
-    ends: usize,
-    /// Nodes that its transactions created, set and deleted.
-    changed: [u64; 3],
-    /// The batch that was applied last, and how many there are.
-    step: Option<(usize, usize)>,
-    /// What the plan that is being applied has taken away.
-    losses: losses::Losses,
-    /// Whether another sync continued what this one left unfinished.
-    is_superseded: bool,
-    /// Its transactions that were applied, to notice one that is applied again.
-    applied: Vec<Request>,
-    /// Transactions of others that may have overtaken a plan.
-    overtaken: usize,
-    /// Whether it ran while the servers were restored from a backup, and whether it had ended a sync before that.
-    restored: Option<past::Undone>,
-    is_done: bool,
 }
 
 /// What a treekeeper was granted for the commit whose batches it began.
@@ -178,6 +111,9 @@ pub struct Checker {
     failed: Vec<Value>,
     rollouts: rollout::Rollouts,
     records: Vec<Record>,
+    data: DataRules,
+    /// What was overwritten and backed up, and when.
+    saved: Vec<(data::Copy, Moment)>,
     daemons: Vec<daemon::Daemon>,
     /// Which heals reverted each change and when, by znode and what was there, since another commit was named.
     heals: BTreeMap<String, BTreeMap<Operation, Micros>>,
@@ -216,6 +152,8 @@ impl Checker {
             failed: Vec::new(),
             rollouts: rollout::Rollouts::default(),
             records: Vec::new(),
+            data: DataRules::default(),
+            saved: Vec::new(),
             daemons: Vec::new(),
             heals: BTreeMap::new(),
             leaders: Vec::new(),
@@ -302,7 +240,8 @@ impl Checker {
     /// Notes the outcome of a transaction of a commitment.
     pub fn decided(&mut self, operation: Operation, place: (usize, usize), request: &Request, applied: bool) {
         let is_edit = self.records[operation.0].permit.is_edit;
-        if !applied || is_edit {
+        let is_backup = matches!(request, Request::Multi(writes) if writes.iter().all(is_of_a_backup));
+        if !applied || is_edit || is_backup {
             return;
         }
         let before = &mut self.records[operation.0].applied;
@@ -342,7 +281,9 @@ impl Checker {
                 let is_real = self.judge(operation, transaction);
                 // Noting a commit leaves the version as it is, and with it whatever others did to the tree.
                 let is_note = self.is_note(transaction);
+                let overwritten = self.not_in_git(operation, transaction);
                 self.apply(transaction);
+                self.judge_saved(operation, overwritten);
                 if is_real && self.records[operation.0].permit.is_edit {
                     self.mirror.last_write(transaction);
                 } else if is_real && !is_note {
@@ -483,13 +424,22 @@ const OWN_NODES_SLACK: usize = 400;
 
 /// Returns whether a write is to treekeeper's own nodes, not to the tree.
 fn is_own(write: &Write) -> bool {
-    let path = match write {
+    let path = written(write);
+    is_of_a_backup(write) || [HOSTS, STATE, ROOTS, ROLLOUT].contains(&path) || path.starts_with(HISTORY)
+}
+
+/// Returns whether a write belongs to a transaction that only writes a backup.
+fn is_of_a_backup(write: &Write) -> bool {
+    is_candidate(written(write)) || data::is_record(written(write))
+}
+
+fn written(write: &Write) -> &str {
+    match write {
         Write::Create(create) => &create.path,
         Write::Delete(delete) => &delete.path,
         Write::SetData(set) => &set.path,
         Write::Check(check) => &check.path,
-    };
-    is_candidate(path) || [HOSTS, STATE, ROOTS, ROLLOUT].contains(&path.as_str()) || path.starts_with(HISTORY)
+    }
 }
 
 /// Returns whether a path is a lock candidate's.

@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use super::mirror::{Mirror, Moment};
-use super::{Checker, Granted, Record};
+use super::record::{Record, Undone};
+use super::{Checker, Granted};
 
 /// What the checker knew when a backup was taken.
 #[derive(Debug)]
@@ -18,13 +19,6 @@ pub struct Past {
     named: Option<String>,
     is_ours: bool,
     observed: Moment,
-}
-
-/// What a restore took from an operation that was running.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Undone {
-    /// Whether it had ended a sync, which it may have heard.
-    pub had_ended: bool,
 }
 
 impl Checker {

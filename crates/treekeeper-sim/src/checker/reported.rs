@@ -52,8 +52,7 @@ impl Checker {
         record.is_done = true;
         let (number, ends, writes, step) = (operation.0, record.ends, record.writes, record.step);
         let (is_edit, spent) = (record.permit.is_edit, self.now - record.begun);
-        let overtaken = record.overtaken;
-        let is_fenced_off = record.is_fenced_off;
+        let (overtaken, is_fenced_off) = (record.overtaken, record.is_fenced_off);
         let had_ended = record.restored.is_some_and(|undone| undone.had_ended);
         let is_restored = record.restored.is_some();
         let left = record
@@ -111,6 +110,7 @@ impl Checker {
                 format!("operation {number} {what}; it ends {ending:?} after {ms} ms: {text}"),
             );
         }
+        self.judge_unsaved(operation, text);
         // What it heard before a restore was true then.
         let is_unfinished = matches!(reported.ending, Ending::Failed | Ending::Refused | Ending::Stale);
         if !is_edit && !is_restored && is_unfinished {

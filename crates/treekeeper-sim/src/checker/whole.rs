@@ -24,16 +24,25 @@ impl Checker {
             (self.deployed, self.is_ours) = (Some(revision), false);
             return;
         }
-        if let Some(difference) = self.difference(&revision, observed) {
+        let (keeps, from) = (
+            self.records[operation.0].permit.keeps,
+            self.records[operation.0].kept_from.clone(),
+        );
+        let is_checked = !keeps || from.is_some();
+        if let Some(difference) = is_checked
+            .then(|| self.difference(&revision, from.as_deref(), observed))
+            .flatten()
+        {
             self.blame("I2", format!("/hosts is at {revision}, but {difference}"));
         }
         self.deployed = Some(revision);
-        self.is_ours = true;
+        self.is_ours = !keeps;
         self.observed = observed;
     }
 
     /// I1: after a sync without faults the tree is the commit; `strictly` counts edits by other clients too.
     pub fn judge_end(&mut self, revision: &str, strictly: bool) {
+        self.judge_store();
         let version = self.mirror.property(HOSTS, "version").cloned();
         let is_equal = version == Some(Value::from(revision));
         if !is_equal {
@@ -43,7 +52,7 @@ impl Checker {
             return;
         }
         let since = if strictly { Moment::MAX } else { self.observed };
-        if let Some(difference) = self.difference(revision, since) {
+        if let Some(difference) = self.difference(revision, None, since) {
             self.blame("I1", difference);
         }
         let state = self.mirror.properties(super::STATE);
@@ -53,12 +62,21 @@ impl Checker {
         }
     }
 
-    /// Returns the first difference that no edit by others after `since` explains.
-    fn difference(&mut self, revision: &str, since: Moment) -> Option<String> {
+    /// Returns the first difference that no edit by others after `since` explains; with `from`, only among the znodes
+    /// that the commit has changed since that one.
+    fn difference(&mut self, revision: &str, from: Option<&str>, since: Moment) -> Option<String> {
+        let before = from.and_then(|from| Some(self.meaning(from)?.stored.clone()));
         self.meaning(revision)?;
         let meaning = self.meanings.get(revision)?;
         let mirror = &self.mirror;
         for (path, wanted) in &meaning.stored {
+            let is_unchanged = before
+                .as_ref()
+                .is_some_and(|before| before.get(path) == Some(wanted));
+            let is_theirs = self.data.is_owned(path) && (before.is_some() || mirror.nodes.contains_key(path));
+            if is_unchanged || is_theirs || self.data.ignores(path) {
+                continue;
+            }
             let is_overlaid = !meaning.desired.trimmed.contains(root_of(path));
             let is_right = mirror.nodes.get(path).is_some_and(|node| match is_overlaid {
                 true => node.content == wanted.added_to(&node.content),
@@ -69,18 +87,18 @@ impl Checker {
                 return Some(format!("{path} is {live:?} instead of {wanted:?}"));
             }
         }
-        for root in &meaning.desired.trimmed {
+        for root in meaning.desired.trimmed.iter().filter(|_| before.is_none()) {
             let root = format!("/{root}");
             let extra = mirror
                 .below(&root)
                 .filter(|(path, _)| !meaning.stored.contains_key(*path));
             for (path, node) in extra {
-                let holds =
-                    |(below, node): (&String, &super::mirror::Node)| node.owner != 0 || is_role_lock(below);
+                let holds = |(below, node): (&String, &super::mirror::Node)| {
+                    node.owner != 0 || is_role_lock(below) || self.data.is_owned(below)
+                };
                 // Of what is protected, a sync spares what no file had, and is refused over the rest.
                 let is_protected = self.spared.as_ref().is_some_and(|root| is_within(path, root));
-                let is_spared =
-                    node.owner != 0 || is_role_lock(path) || is_protected || mirror.below(path).any(holds);
+                let is_spared = holds((path, node)) || is_protected || mirror.below(path).any(holds);
                 if !is_spared && !mirror.is_written(path, since) {
                     return Some(format!(
                         "{path} is there and not wanted (root {})",

@@ -4,18 +4,23 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
+use memkeeper::database::Response;
 use treekeeper_core::exchange::{
     Acquire, Barrier, Departure, Expected, Prepare, ReadBack, ReadCluster, Release, ServerCheck, Waiting,
     WriteOnce,
 };
 use treekeeper_core::intervention::{self, Command, Intervention};
 use treekeeper_core::model::ZnodePath;
+use treekeeper_core::model::acl::Acl;
+use treekeeper_core::model::backup::{BACKUPS_PATH, PartName};
+use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::operation::{
     Answer, CommitAnswer, Commitment, Depth, Failure, LockAnswer, Operation, Outcome, Receipt, Request,
     Timestamp,
 };
+use treekeeper_core::operation::{Scope, Store};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
@@ -204,6 +209,8 @@ impl Driver<'_> {
                 world.with_checker(|checker| checker.observe_ends(self.number));
                 Answer::Observed(Box::new(observed))
             }
+            Request::Approve(_) => Answer::Done,
+            Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),
             Request::CheckOnServer {
                 hosts,
@@ -220,9 +227,8 @@ impl Driver<'_> {
             Request::CheckAccess(_) => Answer::Denied(Vec::new()),
             Request::Barrier => {
                 world.count("barriers");
-                let held = session
-                    .run(&mut Barrier::new(&self.candidates, request_timeout))
-                    .await?;
+                let mut barrier = Barrier::new(&self.candidates, request_timeout);
+                let held = session.run(&mut barrier).await?;
                 let cluster = read_cluster(session, Depth::Hosts).await?;
                 Answer::BarrierAnswered { held, cluster }
             }
@@ -310,6 +316,33 @@ impl Driver<'_> {
         self.candidates.clear();
         Ok(Some(cluster))
     }
+}
+
+/// Lists the backups; in the simulator every ACL is open.
+async fn read_store(session: &Session, paths: Vec<ZnodePath>) -> Result<Store, SessionError> {
+    let (own, backups) = (ZnodePath::fixed(OWN_PATH), ZnodePath::fixed(BACKUPS_PATH));
+    let nodes = [&paths[..], std::slice::from_ref(&own)].concat();
+    let found = session.observe(&Scope::new(Vec::new(), nodes)).await?;
+    let list = memkeeper::database::Request::GetChildren {
+        path: backups.to_string(),
+        watch: false,
+    };
+    let parts = match session.repeat("listing the backups", list, None).await? {
+        Ok(Response::Children(names)) => {
+            Some(names.iter().filter_map(|name| PartName::parse(name)).collect())
+        }
+        _ => None,
+    };
+    let acl = |path| {
+        found
+            .find(path)
+            .map(|id| (Acl::default(), found.content(id).czxid))
+    };
+    Ok(Store {
+        acls: paths.iter().map(acl).collect(),
+        parts,
+        has_own_root: found.find(&own).is_some(),
+    })
 }
 
 /// Reads what the cluster says of itself.

@@ -67,10 +67,7 @@ impl Session {
             self.world()
                 .with_checker(|checker| checker.read_cluster(operation));
         }
-        let scope = Scope {
-            subtrees: [HOSTS_PATH, OWN_PATH].map(ZnodePath::fixed).to_vec(),
-            nodes: Vec::new(),
-        };
+        let scope = Scope::new([HOSTS_PATH, OWN_PATH].map(ZnodePath::fixed).to_vec(), Vec::new());
         let read = self
             .refresh(&mut remembered.cluster, &scope, &Expected::default())
             .await;

@@ -1,4 +1,4 @@
-//! Seeds of the simulator, none of which may show a violation of I1 to I12, or of S1 to S8 of daemons.
+//! Seeds of the simulator, none of which may show a violation of I1 to I14, or of S1 to S8 of daemons.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 
@@ -8,7 +8,10 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 37] = [
+const FLOORS: [(&str, u64); 40] = [
+    ("backed up", 1_000),
+    ("not backed up", 20),
+    ("drift kept", 100),
     ("applied in batches", 500),
     ("outcome: applied", 5_000),
     ("outcome: refused", 1_000),

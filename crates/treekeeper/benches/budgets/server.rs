@@ -54,6 +54,8 @@ pub fn session_options(connect: &str) -> SessionOptions {
 /// Returns the limits of a sync below a chroot of this many bytes.
 pub fn context(chroot_bytes: usize) -> Context {
     Context {
+        backup: Default::default(),
+        before_sync: Vec::new(),
         sync_id: "0".repeat(32),
         actor: "bench".to_owned(),
         lock_wait: std::time::Duration::ZERO,

@@ -78,10 +78,7 @@ async fn one(session: &Session, file: &FileSettings) -> Result<Result<Rendered, 
         Ok(format) => format,
         Err(problem) => return Ok(Err(failed(&problem))),
     };
-    let scope = Scope {
-        subtrees: vec![file.from.clone()],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![file.from.clone()], Vec::new());
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
     let links = property_links(&tree, &file.from);
     let linked = match zk::read_links(session, |known| linked(&links, known)).await? {

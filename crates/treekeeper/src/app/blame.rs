@@ -8,80 +8,26 @@ use treekeeper_core::code::Code;
 use treekeeper_core::layer::{self, Declared, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::history::Entry;
-use treekeeper_core::model::remedy::{Fix, Look};
+use treekeeper_core::model::remedy::Look;
 use treekeeper_core::model::{
-    DesiredTree, Layout, LiveNode, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
-    decode, file_path, printable, utc,
+    DesiredTree, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath, decode,
+    file_path, printable, utc,
 };
-use treekeeper_core::operation::{Depth, KnownCommits, Scope, Timestamp};
+use treekeeper_core::operation::{KnownCommits, Timestamp};
 use treekeeper_core::plan::display::property_text;
 use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::blame::{
-    BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, PlaceReport,
+    BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
     PropertyReport, UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
 use treekeeper_core::report::counted;
 use treekeeper_core::treefile::{self, FileTree};
 
+pub use super::looked::Looked;
 use super::problem::Problem;
-use crate::engine::RepositorySource;
+use crate::engine::{RepositorySettings, RepositorySource};
 use crate::git::{Blamed, escape};
-use crate::zk::{self, ReadMethod, Session, ZkError};
-
-/// What the cluster holds about a znode.
-pub struct Looked {
-    path: ZnodePath,
-    cluster: ClusterReading,
-    /// Oldest first.
-    history: Vec<Entry>,
-    live: Option<LiveNode>,
-}
-
-impl Looked {
-    /// Reads the cluster, the deployment history and the znode.
-    ///
-    /// # Errors
-    /// NoAuth, a lost session.
-    pub async fn read(session: &Session, path: &ZnodePath) -> Result<Looked, Problem> {
-        let cluster = zk::read_cluster(session, Depth::Versions).await?;
-        let recorded = zk::read_history(session).await?.into_iter();
-        let mut entries: Vec<_> = recorded
-            .filter_map(|recorded| Some((recorded.number, recorded.entry.ok()?)))
-            .collect();
-        entries.sort_by_key(|(number, _)| *number);
-        let scope = Scope {
-            subtrees: Vec::new(),
-            nodes: vec![path.clone()],
-        };
-        let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
-        let node = tree.find(path).map(|id| tree.content(id).clone());
-        Ok(Looked {
-            path: path.clone(),
-            cluster,
-            history: entries.into_iter().map(|(_, entry)| entry).collect(),
-            live: node.filter(|node| !node.is_unread()),
-        })
-    }
-
-    /// Returns the commit whose files are read: the requested one, else the deployed one.
-    ///
-    /// # Errors
-    /// No commit is deployed.
-    pub fn wanted(&self, asked: Option<&str>) -> Result<String, Problem> {
-        match (asked, self.cluster.deployed()) {
-            (Some(revision), _) => Ok(revision.to_owned()),
-            (None, Some(deployed)) => Ok(deployed.as_str().to_owned()),
-            (None, None) => Err(Problem::error("no commit is deployed")
-                .with_code(Code::NO_REVISION)
-                .with_remedy(Fix::Commit)),
-        }
-    }
-
-    fn live_properties(&self) -> Option<Properties> {
-        let live = self.live.as_ref()?;
-        Some(decode(&live.data).into_properties())
-    }
-}
+use crate::zk::ZkError;
 
 /// How files are read, and what is redacted.
 pub struct Reading<'a> {
@@ -104,16 +50,13 @@ pub fn blame(
     let mut repository = source.for_a_look();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
     let (files, desired, mounts) = parsed(reading.rules, &mut repository, &revision)?;
+    let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
+    looked.check_readable(&desired.ownership)?;
     let Some(found) = layer::origins(&files, reading.rules, path) else {
+        let read = (reading.rules, &revision);
         return match mount_of(path, &desired, &mounts) {
-            Some(mount) if key.is_none() => of_mount(
-                looked,
-                &desired,
-                mount,
-                (reading.rules, &revision),
-                &mut repository,
-            ),
-            _ => not_in_files(looked, &revision),
+            Some(mount) if key.is_none() => of_mount(looked, &desired, mount, read, &mut repository),
+            _ => not_in_files(looked, &revision, owner),
         };
     };
     let live = looked.live_properties();
@@ -135,16 +78,19 @@ pub fn blame(
         };
         others.insert(0, std::mem::replace(&mut place_of_value, value));
     }
-    let node = desired.tree.find(path).map(|id| desired.tree.content(id));
     let both = Both {
         path,
-        desired: node.map(|node| decode(&node.data).into_properties()),
+        desired: desired
+            .tree
+            .find(path)
+            .map(|id| decode(&desired.tree.content(id).data).into_properties()),
         live,
         secret_names: reading.secret_names,
     };
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&looked.cluster, &looked.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
+        owner: owner.filter(OwnerReport::has_data),
         besides: both.besides(&found, &place(&origin)),
         properties: match property {
             None => both.written(&found),
@@ -183,8 +129,9 @@ fn parsed(
     let (Some(desired), true) = (read.0, read.1.is_empty()) else {
         return Err(invalid(read.1.len()));
     };
-    let configured = rules.mounts.iter().map(Declared::configured);
-    let mounts: Vec<Declared> = settings.mounts.into_iter().chain(configured).collect();
+    let RepositorySettings {
+        mounts, ownership, ..
+    } = settings.with_configured(rules);
     let desired = match mounts.is_empty() {
         true => desired,
         false => repository
@@ -192,7 +139,11 @@ fn parsed(
             .map_err(|found| invalid(found.len()))?,
     };
     let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
-    Ok((files.into_iter().map(parse).collect(), desired, mounts))
+    Ok((
+        files.into_iter().map(parse).collect(),
+        DesiredTree { ownership, ..desired },
+        mounts,
+    ))
 }
 
 /// Returns the mount that a znode is in, the deepest if there are several.
@@ -257,6 +208,12 @@ fn of_mount(
             Some(live) if Some(&live.data) == data => LiveWord::Same,
             Some(_) => LiveWord::Differs,
         },
+        owner: desired
+            .ownership
+            .at(path)
+            .rule()
+            .map(OwnerReport::of)
+            .filter(OwnerReport::has_data),
         properties: Vec::new(),
         besides: Vec::new(),
         path: path.as_str().to_owned(),
@@ -390,8 +347,16 @@ fn deployed(
 }
 
 /// Returns why the znode is in no file.
-fn not_in_files(looked: &Looked, revision: &Revision) -> Result<BlameReport, Problem> {
+fn not_in_files(
+    looked: &Looked,
+    revision: &Revision,
+    owner: Option<OwnerReport>,
+) -> Result<BlameReport, Problem> {
     let Looked { path, cluster, .. } = looked;
+    if owner.is_some() && (looked.is_denied || looked.live.is_some()) {
+        let report = UndefinedZnode::of(path.as_str(), revision, UndefinedWord::Application, None);
+        return Ok(BlameReport::UndefinedZnode(UndefinedZnode { owner, ..report }));
+    }
     let Some(node) = &looked.live else {
         return Err(ZkError::NoNode(path.as_str().to_owned()).into());
     };

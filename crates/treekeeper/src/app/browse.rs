@@ -1,8 +1,10 @@
 //! The live tree, step by step: a znode, or a page of its children.
 
+use treekeeper_core::model::backup::is_backup;
 use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{LiveNode, Tree, ZnodePath, decode, printable};
+use treekeeper_core::model::{Ownership, Revision};
 use treekeeper_core::operation::{Depth, Scope};
 use treekeeper_core::plan::display::property_text;
 use treekeeper_core::plan::json::write_data;
@@ -31,6 +33,8 @@ pub struct SeenZnode {
     pub is_managed: bool,
     /// Whether it is never deleted.
     pub is_protected: bool,
+    /// What the deployed commit leaves to applications.
+    pub ownership: Ownership,
 }
 
 /// Reads a znode; properties of these names are masked besides the ones that look secret to everybody.
@@ -41,13 +45,15 @@ pub async fn znode(
     session: &Session,
     path: &ZnodePath,
     secret_names: &[String],
+    ownership_at: impl FnOnce(&Revision) -> Option<Ownership>,
 ) -> Result<SeenZnode, Problem> {
     let found = zk::look_at(session, path).await?;
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
+    let shown = if is_backup(path) { &[] } else { &found.data[..] };
     let mut properties = String::new();
     // Writing to a String cannot fail.
-    let _ = write_data(&mut properties, path, &found.data, Secrets::Masked(secret_names));
+    let _ = write_data(&mut properties, path, shown, Secrets::Masked(secret_names));
     let excerpt = (properties.len() > PROPERTIES_BYTES_MAX).then(|| {
         // It is ASCII.
         let excerpt = properties[..PROPERTIES_BYTES_MAX].to_owned();
@@ -56,7 +62,7 @@ pub async fn znode(
     });
     let lines = match excerpt {
         Some(_) => Vec::new(),
-        None => property_lines(path, &found.data, secret_names),
+        None => property_lines(path, shown, secret_names),
     };
     let stat = found.stat;
     let report = ZnodeReport {
@@ -76,6 +82,11 @@ pub async fn znode(
         report,
         properties,
         lines,
+        ownership: cluster
+            .deployed()
+            .as_ref()
+            .and_then(ownership_at)
+            .unwrap_or_default(),
         is_managed: state.is_some_and(|state| is_managed(state, path)),
         is_protected: state.is_some_and(|state| is_protected(state, path)),
     })

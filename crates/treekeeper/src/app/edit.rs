@@ -62,7 +62,8 @@ pub struct ImportRequest {
 }
 
 /// Imports what a file desires.
-pub fn import(syncer: &Syncer, graft: Graft, request: ImportRequest) -> Job {
+pub fn import(syncer: &Syncer, mut graft: Graft, request: ImportRequest) -> Job {
+    graft.desired.ownership = syncer.policy.rules.ownership.clone();
     let trim = if request.trim { Trim::ByRoot } else { Trim::Never };
     let edit = EditOptions {
         dry_run: request.dry_run,

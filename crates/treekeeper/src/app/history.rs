@@ -1,33 +1,62 @@
 //! The last deployments, and what one of them changed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::backup::PartName;
 use treekeeper_core::model::history::Recorded;
 use treekeeper_core::model::remedy::Look;
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::KnownCommits;
 use treekeeper_core::plan::{Plan, between};
-use treekeeper_core::report::history::{HistoryReport, KnownDeployment};
+use treekeeper_core::report::history::{HistoryReport, KnownDeployment, SavedZnode};
 
 use super::problem::Problem;
 use super::repository::Repository;
-use crate::zk::{self, Session};
+use crate::zk::{self, Session, ZkError};
 
 /// Returns the recorded deployments.
 ///
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
-    Ok(HistoryReport::of(&zk::read_history(session).await?))
+    let (recorded, stored) = tokio::try_join!(recorded(session), stored(session))?;
+    let mut older: BTreeSet<u64> = stored
+        .iter()
+        .filter(|it| !it.is_data)
+        .map(|it| it.number)
+        .collect();
+    older.retain(|number| recorded.iter().all(|one| one.number != *number));
+    Ok(HistoryReport {
+        older_backups: older.into_iter().collect(),
+        ..HistoryReport::of(&recorded)
+    })
+}
+
+/// Returns the entries of both rings, oldest first.
+async fn recorded(session: &Session) -> Result<Vec<Recorded>, ZkError> {
+    let (edits, deployments) = tokio::try_join!(zk::read_edits(session), zk::read_history(session))?;
+    let mut all = [edits, deployments].concat();
+    all.sort_by_key(|one| one.number);
+    Ok(all)
+}
+
+/// Returns the parts of the backups, unless they may not be listed.
+async fn stored(session: &Session) -> Result<BTreeSet<PartName>, ZkError> {
+    match zk::list_backups(session).await {
+        Err(ZkError::Denied { .. }) => Ok(BTreeSet::new()),
+        listed => Ok(listed?.unwrap_or_default()),
+    }
 }
 
 /// A deployment and the commit that was deployed before it.
 #[derive(Clone, Debug)]
 pub struct Chosen {
     pub deployment: KnownDeployment,
-    commit: Revision,
+    /// `None` if it deployed nothing.
+    commit: Option<Revision>,
     /// `None` if it was the first.
     before: Option<Revision>,
 }
@@ -37,12 +66,24 @@ pub struct Chosen {
 /// # Errors
 /// No entry of that number that can be read; NoAuth, a lost session.
 pub async fn chosen(session: &Session, number: u64) -> Result<Chosen, Problem> {
-    let recorded = zk::read_history(session).await?;
-    choose(&recorded, number).ok_or_else(|| {
+    let mut chosen = choose(&recorded(session).await?, number).ok_or_else(|| {
         Problem::absent(format!("the history has no deployment {number} that can be read"))
             .with_code(Code::NO_WAY_BACK)
             .with_remedy(Look::History)
-    })
+    })?;
+    if chosen.deployment.saved > 0 {
+        let stored = zk::list_backups(session).await?.unwrap_or_default();
+        let saved = zk::read_index(session, &stored, number)
+            .await?
+            .into_iter()
+            .map(|it| SavedZnode {
+                path: it.path,
+                bytes: it.bytes,
+                deleted: it.deleted,
+            });
+        chosen.deployment.backup = saved.collect();
+    }
+    Ok(chosen)
 }
 
 fn choose(recorded: &[Recorded], number: u64) -> Option<Chosen> {
@@ -53,11 +94,15 @@ fn choose(recorded: &[Recorded], number: u64) -> Option<Chosen> {
     let earlier = recorded[..place]
         .iter()
         .rev()
-        .filter_map(|one| one.entry.as_ref().ok());
+        .filter_map(|one| one.entry.as_ref().ok().filter(|entry| !entry.interrupted));
     let before = replaced.or_else(|| earlier.filter_map(|entry| Revision::parse(&entry.commit)).next());
+    let deployment = KnownDeployment::of(&recorded[place], entry);
     Some(Chosen {
-        deployment: KnownDeployment::of(&recorded[place], entry),
-        commit: Revision::parse(&entry.commit)?,
+        commit: match deployment.is_deployment() {
+            true => Some(Revision::parse(&entry.commit)?),
+            false => None,
+        },
+        deployment,
         before,
     })
 }
@@ -67,8 +112,11 @@ fn choose(recorded: &[Recorded], number: u64) -> Option<Chosen> {
 /// # Errors
 /// A commit that is not in the repository, or whose files have errors.
 pub fn changes(chosen: &Chosen, repository: &Repository, rules: Rules) -> Result<Plan, Problem> {
+    let Some(commit) = &chosen.commit else {
+        return Ok(Plan::default());
+    };
     let rules = Arc::new(rules);
-    let after = tree(&chosen.commit, repository, &rules)?;
+    let after = tree(commit, repository, &rules)?;
     let before = chosen.before.as_ref();
     let before = before
         .map(|before| tree(before, repository, &rules))

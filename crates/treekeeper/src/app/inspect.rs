@@ -134,10 +134,7 @@ pub async fn properties(session: &Session, path: &str, key: Option<&str>) -> Res
 /// No such znode, a broken link, NoAuth, a lost session.
 pub async fn data(session: &Session, path: &str) -> Result<SharedBytes, Problem> {
     let path = resolve(session, path).await?;
-    let scope = Scope {
-        subtrees: Vec::new(),
-        nodes: vec![path.clone()],
-    };
+    let scope = Scope::new(Vec::new(), vec![path.clone()]);
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
     let node = tree.find(&path).map(|id| tree.content(id));
     match node.filter(|node| !node.is_unread()) {

@@ -7,7 +7,6 @@
 //! git blocks.
 
 pub mod actor;
-pub mod after_sync;
 pub mod agent;
 pub mod agent_file;
 pub mod blame;
@@ -21,24 +20,25 @@ pub mod export_files;
 pub mod file_error;
 pub mod format;
 pub mod history;
+mod hooks;
 pub mod hosts;
 pub mod inspect;
 pub mod intervene;
 pub mod lock;
+mod looked;
 mod memory;
 mod mirror_place;
 pub mod notify;
-pub mod origins;
 pub mod pause;
 pub mod places;
 pub mod plan_file;
 pub mod policy;
 pub mod private_file;
 pub mod problem;
-pub mod program;
 pub mod remote;
 pub mod repository;
 pub mod request;
+pub mod restore;
 pub mod rollback;
 pub mod serve;
 pub mod session;

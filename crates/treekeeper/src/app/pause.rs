@@ -1,13 +1,15 @@
 //! Pauses with an end: what people hold for a while, for every daemon of the cluster.
 
 use treekeeper_core::code::Code;
+use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pause, Pauses};
 use treekeeper_core::model::quoted;
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::reconciler::{HEALS_PATH, Heals};
 
 use super::duration;
 use super::problem::Problem;
-use crate::zk::{self, Session};
+use crate::zk::{self, Session, ZkError};
 
 /// Attempts when others pause at the same time.
 const TRIES_MAX: usize = 5;
@@ -44,13 +46,22 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
 /// Too many pauses; NoAuth, a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = Timestamp::now();
+    update(session, |kept| kept.with(pause.clone(), now)).await?;
+    Ok(pause.reported_at(now))
+}
+
+/// Replaces the pauses by what `change` makes of them.
+///
+/// # Errors
+/// See [`pause`].
+pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Result<(), Problem> {
     for _ in 0..TRIES_MAX {
         let found = zk::read_own(session, PAUSES_PATH).await?;
         let (kept, version) = match &found {
             Some(node) => (read(&node.data)?, Some(node.version)),
             None => (Pauses::default(), None),
         };
-        let pauses = kept.with(pause.clone(), now);
+        let pauses = change(&kept);
         if pauses.len() > PAUSES_MAX {
             return Err(Problem::refused(format!("there are {PAUSES_MAX} pauses already")));
         }
@@ -60,12 +71,40 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
             None => zk::create_own(session, PAUSES_PATH, &data).await?,
         };
         if is_written {
-            return Ok(pause.reported_at(now));
+            return Ok(());
         }
     }
     Err(Problem::busy(format!(
         "others changed {PAUSES_PATH} {TRIES_MAX} times in a row"
     )))
+}
+
+/// Returns the subtrees whose healing is paused.
+///
+/// # Errors
+/// A lost session.
+pub async fn paused(session: &Session) -> Result<Vec<ZnodePath>, ZkError> {
+    let (data, now) = (permitted(session, PAUSES_PATH).await?, Timestamp::now());
+    let pauses = Pauses::read(&data).unwrap_or_default();
+    let all = pauses.healing_until(now).map(|_| ZnodePath::root());
+    Ok(pauses.unhealed(now).into_iter().chain(all).collect())
+}
+
+/// Returns the subtrees whose healing is paused or contested: a daemon's syncs leave their drift alone.
+///
+/// # Errors
+/// A lost session.
+pub async fn held(session: &Session) -> Result<Vec<ZnodePath>, ZkError> {
+    let (paused, heals) = tokio::join!(paused(session), permitted(session, HEALS_PATH));
+    Ok([paused?, Heals::contested(&heals?, Timestamp::now())].concat())
+}
+
+/// Returns the data of one of our nodes; nothing if it is absent or may not be read.
+async fn permitted(session: &Session, path: &str) -> Result<Vec<u8>, ZkError> {
+    match zk::read_own(session, path).await {
+        Err(ZkError::Denied { .. }) => Ok(Vec::new()),
+        read => Ok(read?.map(|node| node.data).unwrap_or_default()),
+    }
 }
 
 fn read(data: &[u8]) -> Result<Pauses, Problem> {

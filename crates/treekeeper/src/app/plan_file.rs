@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::model::OnDrift;
 use treekeeper_core::model::remedy::FileStep;
 use treekeeper_core::model::{printable, utc};
 use treekeeper_core::operation::{Receipt, Timestamp};
@@ -25,6 +26,7 @@ pub struct Shape<'a> {
     /// The directory of the tree files in the repository.
     pub path: &'a str,
     pub prune_roots: bool,
+    pub on_drift: OnDrift,
 }
 
 /// Writes the plan of `receipt`, which `syncer` made, to `file`, replacing it if it exists.
@@ -52,6 +54,7 @@ pub fn write(
         path: shape.path,
         overlay: syncer.policy.rules.overlay,
         prune_roots: shape.prune_roots,
+        on_drift: shape.on_drift,
         bump: syncer.policy.bump,
         refused_by: &refused_by,
         key: random_key(),

@@ -5,13 +5,18 @@ use std::time::Duration;
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{Bump, Grants, Intent, ZnodePath, printable};
-use treekeeper_core::operation::{Context, Mode, SyncOptions, Wanted};
+use treekeeper_core::model::{
+    Bump, Grants, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
+};
+use treekeeper_core::operation::{BackupRules, Context, Hook, Mode, SyncOptions, Wanted};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, Wire};
+use treekeeper_core::reconciler::Drift;
 
-use super::config::{Config, HistoryKey, LimitKeys};
+use super::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
+use super::hooks;
 use super::hosts::host_rules;
 use super::problem::Problem;
 use super::request::SyncRequest;
@@ -38,6 +43,9 @@ pub struct SyncPolicy {
     prune_roots: bool,
     repair: bool,
     hosts: HostRules,
+    on_drift: Option<OnDrift>,
+    backup: BackupRules,
+    before_sync: Vec<Hook>,
 }
 
 impl SyncPolicy {
@@ -81,7 +89,33 @@ impl SyncPolicy {
             prune_roots: config.delete.prune_roots,
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
+            on_drift: config.on_drift,
+            backup: BackupRules {
+                bytes_max: config.backup.bytes_max.unwrap_or(BACKUP_BYTES_MAX),
+                ..BackupRules::default()
+            },
+            before_sync: hooks::before_sync(&config.before_sync)?,
         })
+    }
+
+    /// Makes it the policy of a daemon that handles drift in this way; `asked` overrides the configuration.
+    pub fn for_daemon(&mut self, drift: Drift, asked: Option<OnDrift>) {
+        let default = (drift == Drift::Report).then_some(OnDrift::Keep);
+        self.repair = self.repairs(asked);
+        self.on_drift = asked.or(self.on_drift).or(default);
+        self.backup.is_required = true;
+    }
+
+    /// Returns whether every sync is a repair: the configuration says so, and no flag says to spare drift.
+    fn repairs(&self, asked: Option<OnDrift>) -> bool {
+        self.repair && asked.is_none_or(|asked| asked == OnDrift::Overwrite)
+    }
+
+    /// Returns what a sync does with drift.
+    pub fn on_drift(&self, request: &SyncRequest) -> OnDrift {
+        let repairs = request.intent == Intent::Repair || (request.intent == Intent::Deploy && self.repair);
+        let configured = self.on_drift.filter(|_| !repairs);
+        request.on_drift.or(configured).unwrap_or_default()
     }
 
     /// Returns whether roots are pruned, by request or by configuration.
@@ -99,6 +133,8 @@ impl SyncPolicy {
             protect: self.protect.clone(),
             secrets: self.secret_names.clone(),
             hosts: self.hosts.clone(),
+            backup: self.backup,
+            before_sync: self.before_sync.clone(),
             batch_limits: self.batch_limits.clone(),
         }
     }
@@ -114,7 +150,7 @@ impl SyncPolicy {
             mode,
             policy: Policy {
                 intent: match request.intent {
-                    Intent::Deploy if self.repair => Intent::Repair,
+                    Intent::Deploy if self.repairs(request.on_drift) => Intent::Repair,
                     intent => intent,
                 },
                 grants,
@@ -127,6 +163,9 @@ impl SyncPolicy {
             bump: self.bump,
             within: None,
             reverts: None,
+            on_drift: self.on_drift(request),
+            held: request.held.clone(),
+            is_comparison: false,
             take_over: [self.take_over.as_slice(), &request.take_over].concat(),
             allowed_roots: self.allowed_roots.clone(),
             path: String::new(),
@@ -146,6 +185,26 @@ impl SyncPolicy {
             ..Policy::default()
         }
     }
+}
+
+/// Returns the rules of `[ownership]` in the configuration.
+///
+/// # Errors
+/// A text that is no glob, or too many.
+pub(super) fn ownership(keys: &OwnershipKeys) -> Result<Ownership, Problem> {
+    let lists = [
+        (&keys.ignore, Share::Ignore),
+        (&keys.create_only, Share::CreateOnly),
+    ];
+    let rules = lists.into_iter().flat_map(|(list, share)| {
+        list.iter()
+            .map(move |text| OwnershipRule::parse(text, share, RuleSource::Configuration))
+    });
+    let rules =
+        Ownership::check_size(keys.ignore.len() + keys.create_only.len()).and_then(|()| rules.collect());
+    rules.map(Ownership::new).map_err(|message| {
+        Problem::error(format!("the configuration: {}", printable(&message))).with_code(Code::CONFIGURATION)
+    })
 }
 
 /// Returns the managed roots that a key of the configuration lists.

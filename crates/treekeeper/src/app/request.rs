@@ -1,6 +1,6 @@
 //! A request for one sync.
 
-use treekeeper_core::model::{Grants, Intent, ZnodePath};
+use treekeeper_core::model::{Grants, Intent, OnDrift, ZnodePath};
 
 /// What one sync is asked and permitted to do.
 #[derive(Clone, Debug, Default)]
@@ -13,4 +13,10 @@ pub struct SyncRequest {
     pub revision: Option<String>,
     /// Runs the server check on a plan that is not applied.
     pub check: bool,
+    /// What to do with drift, instead of what is configured.
+    pub on_drift: Option<OnDrift>,
+    /// Subtrees whose drift stays in every mode.
+    pub held: Vec<ZnodePath>,
+    /// Overwrites without a backup.
+    pub no_backup: bool,
 }

@@ -10,21 +10,21 @@ use treekeeper_core::code::Code;
 use treekeeper_core::layer::{LayerLimits, Rules};
 use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_core::model::remedy::Fix;
-use treekeeper_core::model::{HashKey, Layers, Overlay, printable};
+use treekeeper_core::model::{HashKey, Layers, Overlay, Ownership, printable};
 use treekeeper_core::plan::{BatchLimits, Secrets};
 use treekeeper_core::treefile::ParseLimits;
 
-use super::after_sync::AfterSync;
 use super::agent::{self, AgentSettings, HostSettings};
 use super::config::{
     self, ACL_HINT, AclKey, AclWord, AuthKeys, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
     ServeTlsKeys, TlsKeys,
 };
 use super::duration::duration;
+use super::hooks;
 use super::memory::Memory;
 use super::mirror_place::{default_mirror, mirror_in};
 use super::notify::{self, Recipient};
-use super::policy::SyncPolicy;
+use super::policy::{self, SyncPolicy};
 use super::private_file::random_key;
 use super::problem::Problem;
 use super::repository::Repository;
@@ -37,6 +37,7 @@ use crate::zk::{Credentials, NewAcl, SessionOptions, TlsFiles};
 #[derive(Clone, Debug)]
 pub struct Settings {
     config: Config,
+    ownership: Ownership,
     lock: LockStyle,
     overlay: Overlay,
     /// The servers; `None` for the default.
@@ -65,6 +66,7 @@ impl Settings {
             ..
         } = overrides.clone();
         Ok(Settings {
+            ownership: policy::ownership(&config.ownership)?,
             lock: lock.or(config.lock).unwrap_or_default(),
             overlay: overlay.or(config.overlay).unwrap_or_default(),
             zookeeper: zookeeper.or_else(|| config.zookeeper.clone()),
@@ -111,6 +113,7 @@ impl Settings {
             parse_limits,
             layer_limits,
             mounts: self.config.mount.clone(),
+            ownership: self.ownership.clone(),
             layers: self.path.as_deref().map(Layers::of_path).unwrap_or_default(),
             ..Rules::default()
         }
@@ -337,9 +340,8 @@ impl Settings {
         lock_wait: Option<Duration>,
         actor: String,
     ) -> Result<Syncer, Problem> {
-        let after_sync = self.config.after_sync.iter().map(AfterSync::of);
         Ok(Syncer {
-            after_sync: after_sync.collect::<Result<_, _>>()?,
+            after_sync: hooks::after_sync(&self.config.after_sync)?,
             policy: self.sync_policy(&connection, lock_wait)?,
             memory: self.memory_of(&connection),
             connection,

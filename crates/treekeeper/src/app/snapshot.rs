@@ -55,10 +55,7 @@ pub async fn take(session: &Session, besides: &ZnodePath, taker: &Taker<'_>) -> 
             return Err(ZkError::NoNode(format!("/{absent}")).into());
         }
         let subtrees = held.iter().map(|name| ZnodePath::root().join(name)).collect();
-        let scope = Scope {
-            subtrees,
-            nodes: Vec::new(),
-        };
+        let scope = Scope::new(subtrees, Vec::new());
         // What may not be read is in it unread, so that a plan over it ends as one over the live tree.
         let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
         let live = zk::observe_more(session, tree, &scope, ReadMethod::Batched, &expected).await?;

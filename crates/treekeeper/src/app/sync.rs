@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::model::{Intent, ZnodePath};
+use treekeeper_core::model::{Intent, OnDrift, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
 use treekeeper_core::plan::Mark;
 use treekeeper_core::plan::saved::SavedPlan;
@@ -37,7 +37,8 @@ pub fn drift(
     within: Option<ZnodePath>,
 ) -> Job {
     again(syncer, repository, deployed, Mode::Plan, |options| {
-        options.within = within
+        options.within = within;
+        options.is_comparison = true;
     })
 }
 
@@ -58,6 +59,7 @@ fn again(
 ) -> Job {
     let request = SyncRequest {
         revision: Some(deployed.revision.as_str().to_owned()),
+        on_drift: Some(OnDrift::Overwrite),
         ..SyncRequest::default()
     };
     let mut options = options(syncer, repository, &request, mode);
@@ -81,7 +83,14 @@ fn again(
 pub fn apply(syncer: &Syncer, repository: Repository, saved: Arc<SavedPlan>, request: &SyncRequest) -> Job {
     let repository = repository.at(&saved.options.path);
     let source = repository.source(Some(saved.revision.as_str())).mirror_first();
-    let options = options(syncer, &repository, request, Mode::Apply);
+    let mut options = options(syncer, &repository, request, Mode::Apply);
+    // `keep` has shaped the saved operations; `refuse` only judges them.
+    options.on_drift = match (saved.options.on_drift, request.on_drift) {
+        (OnDrift::Keep, _) => OnDrift::Keep,
+        (_, Some(asked)) => asked,
+        (_, None) if options.on_drift == OnDrift::Refuse => OnDrift::Refuse,
+        (saved, None) => saved,
+    };
     let context = syncer.context();
     Job {
         operation: Operation::apply(saved, options, context),
@@ -103,7 +112,8 @@ pub fn plan_against(
 }
 
 fn operation(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> Operation {
-    let context = syncer.context();
+    let mut context = syncer.context();
+    context.backup.is_declined = request.no_backup;
     Operation::sync(options(syncer, repository, request, mode), context)
 }
 

@@ -1,9 +1,9 @@
 //! The syncer: how the cluster is reached, under which rules, and as which actor.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::operation::{Context, Outcome, Receipt};
+use treekeeper_core::operation::{Context, Hook, Outcome, Receipt};
 
-use super::after_sync::{self, AfterSync};
+use super::hooks;
 use super::memory::Memory;
 use super::policy::SyncPolicy;
 use crate::engine::{self, Access, Job, Updates};
@@ -19,7 +19,7 @@ pub struct Syncer {
     /// The order that it carries out: the ids of its syncs begin with it.
     pub order: Option<String>,
     /// What runs after a sync.
-    pub after_sync: Vec<AfterSync>,
+    pub after_sync: Vec<Hook>,
     /// What earlier commands saw of the cluster, if there is a repository.
     pub memory: Option<Memory>,
 }
@@ -49,7 +49,7 @@ impl Syncer {
 
     /// Runs the operator's commands that a sync calls for.
     pub async fn follow_up(&self, receipt: &mut Receipt) {
-        after_sync::follow_up(&self.after_sync, receipt).await;
+        hooks::follow_up(&self.after_sync, receipt).await;
     }
 
     /// Adds a warning to a receipt if the cluster went back since an earlier one.

@@ -26,6 +26,7 @@ mod letters;
 mod lock_wait;
 mod log;
 mod log_format;
+mod on_drift;
 mod operate;
 mod original;
 mod plan_view;
@@ -59,7 +60,7 @@ use commands::demo as demo_command;
 use commands::serve;
 use commands::{Command, activity, apply, blame, completions, config};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
-use commands::{ln, lock, man, monitor, parse, pause, plan, resolve, resume, rollback, set};
+use commands::{ln, lock, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set};
 use commands::{status, stop, sync, token, tree, unpin, validate};
 use exit::Exit;
 use global::Global;
@@ -154,6 +155,7 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
         Command::Pause(options) => pause::run(&global, &options),
         Command::History(options) => history::run(&global, &options),
         Command::Rollback(options) => rollback::run(&global, &options),
+        Command::Restore(options) => restore::run(&global, &options),
         Command::Unpin(options) => unpin::run(&global, &options),
         Command::Lock(options) => lock::run(&global, &options),
         Command::Validate(options) => validate::run(&global, &options),

@@ -1,12 +1,14 @@
 //! What others change: heard by watches, compared with the deployed commit, and reverted where that is wished.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Instant;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::{Depth, Outcome, Receipt, Timestamp};
+use treekeeper_core::plan::{Change, Counts, Plan};
 use treekeeper_core::reconciler::{self, Bounds, Ending, Event, HEALS_PATH, Heals};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
 
@@ -105,9 +107,15 @@ impl Daemon {
 
     fn name_drifted(&mut self, measured: &Receipt) {
         if let Some(plan) = &measured.plan {
-            let changes = plan.changes.iter().take(DRIFTED_MAX);
-            self.drifted = changes.map(|change| change.path().clone()).collect();
+            self.drifted = paths(&plan.changes);
         }
+    }
+
+    /// Returns the drift that a sync has left.
+    pub(super) fn drift_after(&mut self, plan: &Plan) -> Drift {
+        self.heals.iter_mut().for_each(|heals| heals.deployed(plan));
+        self.drifted = paths(&plan.left);
+        Drift::Known(Counts::of(&plan.left))
     }
 
     async fn measure(
@@ -238,6 +246,12 @@ impl Daemon {
             self.hear(Event::CompareBy(now));
         }
     }
+}
+
+/// Returns the znodes of a drift that are published by name.
+fn paths(changes: &[Change]) -> Arc<[ZnodePath]> {
+    let changes = changes.iter().take(DRIFTED_MAX);
+    changes.map(|change| change.path().clone()).collect()
 }
 
 /// Returns the deployed commit as the watch cache has it, or why there is none to compare with.

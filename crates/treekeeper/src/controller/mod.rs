@@ -79,8 +79,6 @@ pub struct Daemon {
     heals: Option<Heals>,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
-    /// Where people hold the healing.
-    unhealed: Vec<ZnodePath>,
     /// What waits for the leader, which this replica is.
     orders: VecDeque<(OrderId, Box<Order>)>,
     /// Ends the running operation, and whether that happened to the last one.
@@ -147,7 +145,6 @@ impl Daemon {
             known: Known::default(),
             heals: None,
             drifted: Arc::default(),
-            unhealed: Vec::new(),
             orders: VecDeque::new(),
             aborts,
             was_aborted: false,

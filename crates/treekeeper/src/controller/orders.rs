@@ -64,7 +64,11 @@ impl Daemon {
             ..Grants::default()
         };
         let request = match &order.what {
-            What::Sync { force: by_force } => SyncRequest {
+            What::Sync {
+                force: by_force,
+                no_backup,
+            } => SyncRequest {
+                no_backup: *no_backup,
                 grants: force(by_force),
                 ..SyncRequest::default()
             },

@@ -24,7 +24,7 @@ use super::planner::Planner;
 use crate::app::blame::{Looked, Reading, blame};
 use crate::app::browse::{self, SeenZnode};
 use crate::app::hosts::{count_commits_behind, hosts};
-use crate::app::origins::add_origins;
+use crate::app::pause;
 use crate::app::places::{Places, places};
 use crate::app::repository::Repository;
 use crate::app::request::SyncRequest;
@@ -265,7 +265,9 @@ impl Sources {
             }
             Question::Znode(path) => {
                 let names = &self.syncer.policy.secret_names;
-                Answer::Znode(browse::znode(&self.session().await?, &path, names).await?)
+                let ownership =
+                    |commit: &_| self.repository.source(None).known_ownership(commit, &self.rules);
+                Answer::Znode(browse::znode(&self.session().await?, &path, names, ownership).await?)
             }
             Question::Blame(path) => Answer::Blame(self.blame(&path).await?),
             Question::Search(text) => {
@@ -281,6 +283,7 @@ impl Sources {
         let request = SyncRequest {
             revision,
             intent,
+            held: pause::held(&self.session().await?).await?,
             ..SyncRequest::default()
         };
         let mut job = sync::sync(&self.syncer, &self.repository, &request, Mode::Plan);
@@ -313,10 +316,9 @@ impl Sources {
     /// Runs a job that only plans, and adds where its changes come from.
     async fn run(&self, job: Job) -> Result<(Receipt, Places), Problem> {
         let planning = self.planner.plan(&self.syncer, job, &self.closed);
-        let mut receipt = Box::pin(planning).await?;
+        let receipt = Box::pin(planning).await?;
         let (repository, rules) = (self.repository.clone(), self.rules.clone());
         apart(move || {
-            add_origins(&mut receipt, &repository, rules.clone(), None);
             let places = places(&receipt, &repository, &rules);
             Ok((receipt, places))
         })

@@ -73,7 +73,6 @@ impl Daemon {
             healing: pauses.healing_until(now).map(moment),
         };
         self.hear(Event::Held(holds));
-        self.unhealed = pauses.unhealed(now);
         self.known.pauses = pauses.lasting(now).cloned().collect();
     }
 

@@ -1,5 +1,6 @@
 //! Performs what the reconciler asks for, and remembers what it showed.
 
+use crate::app::pause;
 use std::sync::Arc;
 use std::time::Instant;
 use treekeeper_core::model::utc;
@@ -8,7 +9,6 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::operation::{self, Failure, Mode, Outcome, Receipt, Timestamp};
-use treekeeper_core::plan::Counts;
 use treekeeper_core::reconciler::{Bounds, Ending, Event, Work};
 use treekeeper_core::report::daemon::DaemonReport;
 use treekeeper_core::report::drift::Drift;
@@ -105,7 +105,8 @@ impl Daemon {
             Work::Plan => self.look(Mode::Plan, &request, link, cancel).await,
             Work::Compare => self.compare(None, link, cancel).await,
             Work::Heal => {
-                let held = self.unhealed.clone();
+                // A restore pauses healing a moment before it writes.
+                let held = pause::paused(link.session()).await?;
                 self.compare(Some(Bounds { held, within: None }), link, cancel)
                     .await
             }
@@ -146,6 +147,10 @@ impl Daemon {
         cancel: &CancellationToken,
     ) -> Result<(Ending, Drift), Problem> {
         let began = Instant::now();
+        let request = &SyncRequest {
+            held: pause::held(link.session()).await?,
+            ..request.clone()
+        };
         let job = sync::sync(&self.syncer, &self.repository, request, mode);
         let receipt = self.drive(job, link, cancel).await;
         let look = ending::Ending::of(&receipt, &self.syncer.policy.secret_names);
@@ -154,9 +159,9 @@ impl Daemon {
             self.known.seen_at = Some(now());
         }
         self.known.look = Some(look);
-        let drift = match receipt.outcome {
+        let drift = match (&receipt.outcome, &receipt.plan) {
             // What was deployed just now was read back.
-            Outcome::Applied => Drift::Known(Counts::default()),
+            (Outcome::Applied, Some(plan)) => self.drift_after(plan),
             _ => self.drift(),
         };
         let ending = ended(&receipt);

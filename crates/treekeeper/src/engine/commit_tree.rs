@@ -65,7 +65,10 @@ impl CommitTree {
     pub fn answer(&self) -> Answer {
         Answer::Desired {
             names: Arc::clone(&self.listing.names),
-            desired: Box::new(self.desired.clone()),
+            desired: Box::new(DesiredTree {
+                ownership: self.settings.ownership.clone(),
+                ..self.desired.clone()
+            }),
             protect: self.settings.protect.clone(),
             unread: self.listing.unread.clone(),
         }
@@ -103,7 +106,7 @@ impl Reading<'_> {
         let Indexing {
             chunks, mut indexed, ..
         } = reader.ended();
-        let (Evaluated { desired, steps }, mut settings) = match chunks.finish() {
+        let (Evaluated { desired, steps }, settings) = match chunks.finish() {
             Some(evaluated) => (evaluated, settings_of(settings, self.revision)?),
             // Read them again, the settings too: git printed nothing if the files can't be read in chunks.
             None => {
@@ -112,9 +115,7 @@ impl Reading<'_> {
                 (self.evaluate(files)?, settings)
             }
         };
-        settings
-            .mounts
-            .extend(self.rules.mounts.iter().map(Declared::configured));
+        let settings = settings.with_configured(self.rules);
         let desired = self.mount(desired, settings.mounts.clone())?;
         let bytes: u64 = listed.files.iter().filter_map(|file| file.bytes).sum();
         Ok(CommitTree {

@@ -18,11 +18,12 @@ use treekeeper_core::operation::{
 };
 use treekeeper_core::report::steps;
 
+use super::approve::approve;
 use super::git_thread::GitThread;
 use super::job::no_repository;
 use super::link::force_aside;
 use super::live::Live;
-use super::look_around::{dropped, look_around, note_missed};
+use super::look_around::{dropped, note_missed, restricted};
 use super::outline_file::OutlineFile;
 use super::prefetch::Prefetch;
 use super::{Job, Link, RepositorySource, Updates};
@@ -56,6 +57,7 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
         expected_children: Arc::default(),
         outline,
         desired: None,
+        fetched: None,
         restricted: Vec::new(),
     };
     let (mut answer, mut holds_trees) = (Answer::Done, false);
@@ -103,6 +105,8 @@ struct Driver<'a> {
     outline: Option<OutlineFile>,
     /// What the files desire.
     desired: Option<DesiredTree>,
+    /// The commit to deploy; the files of earlier ones are read too.
+    fetched: Option<Revision>,
     /// Which znodes of the last commitment are not open to everybody.
     restricted: Vec<Restricted>,
 }
@@ -189,6 +193,7 @@ impl Driver<'_> {
                     Some(recalled) => recalled,
                     None => git.ask(move |source| source.fetch(&known)).await?,
                 };
+                self.fetched = Some(revision.clone());
                 Answer::Fetched { revision, repository }
             }
             Request::Relate { deployed, target } => {
@@ -206,6 +211,8 @@ impl Driver<'_> {
             }
             Request::AcquireLock(wait) => self.acquire(wait).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
+            Request::Approve(approval) => approve(&approval).await,
+            Request::ReadStore(paths) => Answer::Store(zk::read_store(session, &paths).await?),
             Request::Commit(commitment) => {
                 let (answer, restricted) = zk::commit(session, &commitment, self.cancel).await;
                 self.restricted = restricted;
@@ -253,7 +260,10 @@ impl Driver<'_> {
             true => Arc::clone(self.updates.progress()),
             false => Arc::default(),
         };
-        let expected = Arc::clone(&self.expected_children);
+        let is_target = self.fetched.as_ref() == Some(&revision);
+        let expected = is_target
+            .then(|| Arc::clone(&self.expected_children))
+            .unwrap_or_default();
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         let known = git.idle().and_then(|source| source.known_tree(&revision, &rules));
         let read =
@@ -271,7 +281,7 @@ impl Driver<'_> {
         };
         let (read, ()) = tokio::join!(read, foreseen);
         let read = read?;
-        if let Answer::Desired { desired, .. } = &read {
+        if let (Answer::Desired { desired, .. }, true) = (&read, is_target) {
             self.expected_children.complete(&desired.tree);
             self.desired = Some((**desired).clone());
         }
@@ -310,7 +320,9 @@ impl Driver<'_> {
                     receipt.outcome = Outcome::Failed(dropped);
                 }
             }
-            Outcome::Planned if !self.cancel.is_cancelled() => look_around(&self.link.session, receipt).await,
+            Outcome::Planned if !self.cancel.is_cancelled() => {
+                receipt.restricted = restricted(&self.link.session, receipt).await;
+            }
             _ => {}
         }
     }
@@ -384,10 +396,11 @@ impl Driver<'_> {
         };
         let read = read.filter(|(known, _)| !is_part(known));
         let (known, tree) = read.unwrap_or_else(|| (Scope::default(), Tree::new(LiveNode::unread())));
-        let missing = Scope {
-            subtrees: without(&scope.subtrees, &known.subtrees),
-            nodes: without(&scope.nodes, &known.nodes),
-        };
+        let missing = Scope::new(
+            without(&scope.subtrees, &known.subtrees),
+            without(&scope.nodes, &known.nodes),
+        )
+        .ignoring(&scope.ignored);
         let (session, method) = (&self.link.session, self.link.access.read_method);
         let read = zk::observe_more(session, tree, &missing, method, &self.expected_children).await;
         self.expected_children.clear();

@@ -70,7 +70,9 @@ impl KeptTree {
 
     /// Writes the tree of a commit, if it has an index.
     pub fn keep(&self, revision: Revision, commit: &CommitTree) {
-        let DesiredTree { tree, roots, mounted } = &commit.desired;
+        let DesiredTree {
+            tree, roots, mounted, ..
+        } = &commit.desired;
         let Some(index) = commit.index.as_ref().filter(|_| mounted.is_empty()) else {
             return;
         };
@@ -135,8 +137,9 @@ impl KeptTree {
                 tree: tree_of(&bytes.into(), start, header.outline_bytes)?,
                 roots: Arc::new(header.roots),
                 mounted: Vec::new(),
+                ownership: Default::default(),
             },
-            settings: Arc::new(settings_of(settings, old).ok()?),
+            settings: Arc::new(settings_of(settings, old).ok()?.with_configured(reading.rules)),
             listing,
             index: Some(Index::new(files, steps)),
             bytes: header.bytes,

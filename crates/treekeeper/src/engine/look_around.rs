@@ -2,20 +2,8 @@
 
 use treekeeper_core::code::Code;
 use treekeeper_core::operation::{Failure, Op, Receipt, Restricted};
-use treekeeper_core::plan::Origins;
 
 use crate::zk::{self, Session};
-
-/// Adds to a plan that is shown who may read what it creates, and where its changes come from.
-pub(super) async fn look_around(session: &Session, receipt: &mut Receipt) {
-    let (restricted, is_as_deployed) =
-        tokio::join!(restricted(session, receipt), zk::is_as_deployed(session, receipt));
-    receipt.restricted = restricted;
-    // Without an answer the deployed commit tells where the changes come from.
-    if let (Ok(true), Some(plan)) = (is_as_deployed, &receipt.plan) {
-        receipt.origins = Some(Origins::of_commit(plan));
-    }
-}
 
 /// Notes that hosts are missing. Only how long they are missed depends on it, and the next refused sync tries again.
 pub(super) async fn note_missed(session: &Session, notes: Vec<Op>) {
@@ -41,7 +29,7 @@ pub(super) async fn dropped(session: &Session, receipt: &Receipt) -> Option<Fail
 
 /// Returns which new znodes of a plan would not be open to everybody; nothing if that can't be read, since the
 /// plan is right without it.
-async fn restricted(session: &Session, receipt: &Receipt) -> Vec<Restricted> {
+pub(super) async fn restricted(session: &Session, receipt: &Receipt) -> Vec<Restricted> {
     let Some(plan) = &receipt.plan else {
         return Vec::new();
     };

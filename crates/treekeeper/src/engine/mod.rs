@@ -3,6 +3,7 @@
 //! Floor 4. Decides nothing: a request is performed or its failure reported.
 
 mod against;
+mod approve;
 mod chunks;
 mod commit_tree;
 mod drive;

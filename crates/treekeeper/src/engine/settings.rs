@@ -1,5 +1,5 @@
-//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, and what it protects from
-//! deletion.
+//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, what it protects from
+//! deletion, and what it leaves to applications.
 //!
 //! A committer may do nothing else: every other key belongs in the configuration of the machine that syncs, and is an
 //! error here.
@@ -10,16 +10,18 @@ use std::sync::Arc;
 use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::code::Code;
-use treekeeper_core::layer::Declared;
+use treekeeper_core::layer::{Declared, Rules};
 use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
-use treekeeper_core::model::{Mount, Revision, printable, quoted};
+use treekeeper_core::model::{
+    Mount, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
+};
 use treekeeper_core::operation::Failure;
 use treekeeper_core::treefile::SourceFile;
 
 use crate::git::{FileSink, is_settings_file};
 
 /// The size limit of the file, in bytes.
-const BYTES_MAX: usize = 256 * 1024;
+const BYTES_MAX: usize = 4 << 20;
 /// The most mounts of one file: each file of the commit is compared with all of them.
 const MOUNTS_MAX: usize = 1_000;
 
@@ -29,6 +31,24 @@ pub struct RepositorySettings {
     /// What is never deleted.
     pub protect: Vec<Glob>,
     pub mounts: Vec<Declared>,
+    /// The rules of `[ownership]`, and what the mounts ignore.
+    pub ownership: Ownership,
+}
+
+impl RepositorySettings {
+    /// Returns them with what the machine's configuration mounts and leaves to applications.
+    pub fn with_configured(mut self, rules: &Rules) -> RepositorySettings {
+        self.mounts.extend(rules.mounts.iter().map(Declared::configured));
+        let ignored = rules
+            .mounts
+            .iter()
+            .flat_map(|it| OwnershipRule::of_mount(it, RuleSource::Configuration));
+        self.ownership = self
+            .ownership
+            .with(&rules.ownership)
+            .with(&Ownership::new(ignored.collect()));
+        self
+    }
 }
 
 /// Separates the settings files from the files that git prints, and passes the others on.
@@ -85,6 +105,33 @@ impl FileSink for SettingsApart<'_> {
 struct Settings {
     delete: DeleteSettings,
     mount: Vec<Spanned<Mount>>,
+    ownership: OwnershipSettings,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct OwnershipSettings {
+    ignore: Vec<Spanned<String>>,
+    create_only: Vec<Spanned<String>>,
+}
+
+impl OwnershipSettings {
+    fn rules(&self) -> Result<Vec<OwnershipRule>, SettingsFault> {
+        Ownership::check_size(self.ignore.len() + self.create_only.len())
+            .map_err(|message| SettingsFault::new(&message, None))?;
+        let lists = [
+            (&self.ignore, Share::Ignore),
+            (&self.create_only, Share::CreateOnly),
+        ];
+        let all = lists
+            .into_iter()
+            .flat_map(|(list, share)| list.iter().map(move |text| (text, share)));
+        let rules = all.map(|(text, share)| {
+            OwnershipRule::parse(text.get_ref(), share, RuleSource::Repository)
+                .map_err(|message| SettingsFault::new(&message, Some(text.span())))
+        });
+        rules.collect()
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -107,7 +154,7 @@ impl SettingsFault {
     pub const CODE: Code = Code::CONFIGURATION;
 
     /// The next step.
-    pub const HINT: &str = "in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the \
+    pub const HINT: &str = "in the repository this file holds [[mount]], [ownership] and `protect` of [delete], and nothing else; the \
                             rest belongs into the configuration of the machine that syncs";
 
     fn new(message: &str, span: Option<Range<usize>>) -> SettingsFault {
@@ -143,7 +190,11 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
         let start = mount.span().start;
         Declared::new(mount.into_inner(), Arc::clone(file), start)
     };
+    let mut ownership = settings.ownership.rules()?;
+    let mounts = settings.mount.iter().map(Spanned::get_ref);
+    ownership.extend(mounts.flat_map(|it| OwnershipRule::of_mount(it, RuleSource::Repository)));
     Ok(RepositorySettings {
+        ownership: Ownership::new(ownership),
         protect: protect.iter().map(parse).collect::<Result<_, _>>()?,
         mounts: settings.mount.into_iter().map(declared).collect(),
     })
@@ -160,7 +211,12 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             .name
             .rsplit_once('/')
             .map(|(directory, _)| directory.to_owned());
-        let RepositorySettings { protect, mounts } = of_one(file, revision)?;
+        let RepositorySettings {
+            protect,
+            mounts,
+            ownership,
+        } = of_one(file, revision)?;
+        all.ownership = all.ownership.with(&ownership);
         all.protect.extend(protect);
         all.mounts
             .extend(mounts.into_iter().map(|declared| match &directory {
@@ -248,7 +304,7 @@ mod tests {
         assert_eq!(read(b""), "");
         assert_eq!(read(b"[delete]\n"), "");
         assert_eq!(read(b"[delete]\nprotect = ['/b/**', '/a*']\n"), "/b/** /a*");
-        insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected `delete` or `mount`");
+        insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected one of `delete`, `mount`, `ownership`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = []\nznodes_max = 9\n"), @"treekeeper.toml:3 in commit cccccccccccc: unknown field `znodes_max`, expected `protect`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['roles']\n"), @r#"treekeeper.toml:2 in commit cccccccccccc: "roles" in `protect`: a glob begins with a slash, such as /roles/**"#);
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['/a\xff']\n"), @"treekeeper.toml in commit cccccccccccc: it is not UTF-8");

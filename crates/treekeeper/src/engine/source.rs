@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{Declared, Rules};
-use treekeeper_core::model::{DesiredTree, Revision};
+use treekeeper_core::model::{DesiredTree, Ownership, Revision};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
@@ -280,6 +280,17 @@ impl RepositorySource {
     /// Returns what a commit desires, if it was read before: git is not asked.
     pub(super) fn known_tree(&self, revision: &Revision, rules: &Rules) -> Option<Answer> {
         Some(self.known_commit(revision, rules)?.tree.answer())
+    }
+
+    /// Returns what a commit leaves to applications, if it was read before: git is not asked.
+    pub fn known_ownership(&self, revision: &Revision, rules: &Rules) -> Option<Ownership> {
+        Some(
+            self.known_commit(revision, rules)?
+                .tree
+                .settings
+                .ownership
+                .clone(),
+        )
     }
 
     fn known_commit(&self, revision: &Revision, rules: &Rules) -> Option<Arc<KnownCommit>> {

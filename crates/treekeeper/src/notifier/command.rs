@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_core::notification::Answer;
 
 use super::sent::Sent;
-use crate::app::program::{self, ProgramError};
+use crate::program::{self, ProgramError};
 
 /// How long a command may take.
 const COMMAND_MAX: Duration = Duration::from_secs(60);

@@ -115,6 +115,12 @@ const FORCE: Parameter = optional(
     "Overrides ALL STOP and hosts that have not converged; needs the role admin",
 );
 
+const NO_BACKUP: Parameter = optional(
+    "no_backup",
+    Kind::Flag,
+    "Overwrites drift without a backup; needs the role admin",
+);
+
 const TEXT: Parameter = optional("text", Kind::Flag, "Add the plan as people read it");
 
 /// Everything that the API does.
@@ -192,7 +198,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
         &[],
     ),
     reading("/api/v1/openapi.json", "openapi", "This description", &[]),
-    order("/api/v1/sync", Action::Sync, "Deploy the newest commit", &[FORCE]),
+    order(
+        "/api/v1/sync",
+        Action::Sync,
+        "Deploy the newest commit",
+        &[FORCE, NO_BACKUP],
+    ),
     order("/api/v1/stop", Action::Stop, "Raise ALL STOP", &[]),
     order(
         "/api/v1/resume",

@@ -44,6 +44,8 @@ struct Sync {
     reason: Option<String>,
     #[serde(default)]
     force: bool,
+    #[serde(default)]
+    no_backup: bool,
 }
 
 /// The body of `resume`.
@@ -107,13 +109,20 @@ pub(super) type Sent = (State<Arc<Site>>, Extension<Caller>, Bytes);
 
 /// Deploys the newest commit.
 pub(super) async fn sync(sent: Sent) -> Response {
-    take(sent, |Sync { reason, force }| {
-        Ok(Wish {
-            what: What::Sync { force },
-            reason,
-            needs: force.then_some(Action::Force),
-        })
-    })
+    take(
+        sent,
+        |Sync {
+             reason,
+             force,
+             no_backup,
+         }| {
+            Ok(Wish {
+                what: What::Sync { force, no_backup },
+                reason,
+                needs: (force || no_backup).then_some(Action::Force),
+            })
+        },
+    )
     .await
 }
 

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use treekeeper_core::model::cluster::HostsPath;
-use treekeeper_core::model::{ZnodePath, printable};
+use treekeeper_core::model::{ZnodePath, acl, printable};
 use treekeeper_core::operation::Restricted;
 use treekeeper_zookeeper::{Acl, Permissions};
 
@@ -117,11 +117,16 @@ pub(super) struct NewAcls {
     pub(super) others: Option<Vec<Acl>>,
     /// The ACLs of the live znodes that they are created in; that of `/` is at the empty path.
     pub(super) found: HashMap<String, Vec<Acl>>,
+    /// Of backups, and of znodes that are restored.
+    pub(super) given: HashMap<String, Vec<Acl>>,
 }
 
 impl NewAcls {
     /// Returns the ACL of one of the znodes that this was made for.
     pub(super) fn of(&self, path: &ZnodePath) -> &[Acl] {
+        if let Some(acls) = self.given.get(path.as_str()) {
+            return acls;
+        }
         if path.is_within(self.hosts.path()) {
             return &self.of_hosts;
         }
@@ -161,6 +166,24 @@ impl NewAcls {
         }
         found.into_iter().map(|(_, restricted)| restricted).collect()
     }
+}
+
+/// Returns an ACL as backups keep it; ClickHouse Keeper reports an open one as empty.
+pub(super) fn saved_acl(acls: &[Acl]) -> acl::Acl {
+    let open = Acl::open();
+    let entries = if acls.is_empty() { &open } else { acls }.iter();
+    let entries = entries.map(|entry| acl::AclEntry {
+        scheme: entry.identity.scheme.clone(),
+        id: entry.identity.id.clone(),
+        permissions: entry.permissions.0,
+    });
+    acl::Acl(entries.collect())
+}
+
+/// Returns a saved ACL as the client sends it.
+pub(super) fn sent_acl(saved: &acl::Acl) -> Vec<Acl> {
+    let entry = |it: &acl::AclEntry| Acl::new(Permissions(it.permissions), &it.scheme, &it.id);
+    saved.0.iter().map(entry).collect()
 }
 
 /// Returns whether everybody may do everything.
@@ -287,6 +310,7 @@ mod tests {
             hosts: HostsPath::default(),
             others: None,
             found: HashMap::from([(String::new(), root.clone()), ("/app".to_owned(), app.clone())]),
+            given: HashMap::new(),
         };
         assert_eq!(new.of(&path("/app/new/below")), app);
         assert_eq!(new.of(&path("/other/app")), root);

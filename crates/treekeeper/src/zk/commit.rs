@@ -24,7 +24,7 @@ pub async fn commit(
     halt: &CancellationToken,
 ) -> (CommitAnswer, Vec<Restricted>) {
     let plan = commitment.plan();
-    let acls = match session.acls_of(plan).await {
+    let acls = match session.acls_for(commitment).await {
         Ok(acls) => acls,
         Err(error) => {
             let rejected = CommitAnswer::Rejected {

@@ -1,7 +1,7 @@
 //! Reads the history entries.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::model::history::{Entry, HISTORY_PATH, Recorded, number};
+use treekeeper_core::model::history::{EDITS_PATH, Entry, HISTORY_PATH, Recorded, number};
 use treekeeper_zookeeper::Stat;
 
 use super::session::Presence;
@@ -15,8 +15,23 @@ const READS_IN_FLIGHT_MAX: usize = 32;
 /// # Errors
 /// NoAuth on the whole history, a missing chroot, a lost session, the request deadline.
 pub async fn read_history(session: &Session) -> Result<Vec<Recorded>, ZkError> {
-    let list = || session.client.get_children(HISTORY_PATH);
-    let names = match session.repeat("listing", HISTORY_PATH, list).await {
+    read_ring(session, HISTORY_PATH).await
+}
+
+/// Returns the entries of heals, edits and interrupted operations, oldest first; none if they may not be read.
+///
+/// # Errors
+/// A missing chroot, a lost session, the request deadline.
+pub async fn read_edits(session: &Session) -> Result<Vec<Recorded>, ZkError> {
+    match read_ring(session, EDITS_PATH).await {
+        Err(ZkError::Denied { .. }) => Ok(Vec::new()),
+        read => read,
+    }
+}
+
+async fn read_ring(session: &Session, ring: &str) -> Result<Vec<Recorded>, ZkError> {
+    let list = || session.client.get_children(ring);
+    let names = match session.repeat("listing", ring, list).await {
         Ok(names) => names,
         Err(ZkError::NoNode(_)) => {
             return match session.presence("/").await? {
@@ -28,14 +43,18 @@ pub async fn read_history(session: &Session) -> Result<Vec<Recorded>, ZkError> {
     };
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| number(name)).collect();
     numbers.sort_unstable();
-    let reads = stream::iter(numbers.into_iter().map(|number| read_entry(session, number)));
+    let reads = stream::iter(
+        numbers
+            .into_iter()
+            .map(|number| read_entry(session, ring, number)),
+    );
     let read: Vec<_> = reads.buffered(READS_IN_FLIGHT_MAX).collect().await;
     read.into_iter().filter_map(Result::transpose).collect()
 }
 
 /// Reads one entry; `None` if it was dropped since it was listed.
-async fn read_entry(session: &Session, number: u64) -> Result<Option<Recorded>, ZkError> {
-    let path = format!("{HISTORY_PATH}/{}", treekeeper_core::model::history::name(number));
+async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option<Recorded>, ZkError> {
+    let path = format!("{ring}/{}", treekeeper_core::model::history::name(number));
     let read = || session.client.get_data(&path);
     match session.repeat("reading", &path, read).await {
         Ok((data, Stat { ctime, .. })) => Ok(Some(Recorded {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_core::exchange::recall;
+use treekeeper_core::model::backup::unread_backups;
 use treekeeper_core::model::cluster::{ClusterReading, OWN_PATH};
 use treekeeper_core::model::{LiveTree, ZnodePath};
 use treekeeper_core::operation::{Depth, Scope};
@@ -40,10 +41,8 @@ impl KnownCluster {
         is_held: bool,
     ) -> Result<ClusterReading, ZkError> {
         let hosts = session.hosts.0.clone().unwrap_or_default();
-        let known = Scope {
-            subtrees: vec![hosts.path().clone(), ZnodePath::fixed(OWN_PATH)],
-            nodes: Vec::new(),
-        };
+        let known = Scope::new(vec![hosts.path().clone(), ZnodePath::fixed(OWN_PATH)], Vec::new())
+            .ignoring(&unread_backups());
         let Some(live) = self.up_to_date(session, &known).await? else {
             return read_cluster(session, depth).await;
         };
@@ -77,7 +76,7 @@ impl KnownCluster {
                 return Ok(None);
             };
             let mut tops = scope.subtrees.iter().filter_map(|path| live.find(path));
-            if tops.any(|top| live.unread_from(top).next().is_some()) {
+            if tops.any(|top| live.has_denied(top, &scope.ignored)) {
                 return Ok(None);
             }
             if before.is_some_and(|before| live.is_copy_of(&before)) {
@@ -96,10 +95,7 @@ async fn is_complete(session: &Session, path: &ZnodePath, live: &LiveTree) -> Re
     };
     let list = || session.client.get_children(path.as_str());
     let known = || live.children(id).map(|child| live.name(child));
-    let scope = Scope {
-        subtrees: Vec::new(),
-        nodes: known().map(|name| path.join(name)).collect(),
-    };
+    let scope = Scope::new(Vec::new(), known().map(|name| path.join(name)).collect());
     let (mut names, read) = tokio::try_join!(
         session.repeat("listing", path.as_str(), list),
         observe(session, &scope, ReadMethod::Batched)

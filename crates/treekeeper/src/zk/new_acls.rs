@@ -4,11 +4,12 @@ use std::collections::HashMap;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_core::model::ZnodePath;
-use treekeeper_core::operation::Restricted;
+use treekeeper_core::model::backup::is_backup;
+use treekeeper_core::operation::{Commitment, Restricted};
 use treekeeper_core::plan::{Change, Plan};
 use treekeeper_zookeeper::{Acl, Error, ErrorCode};
 
-use super::acl::{NewAcl, NewAcls, is_open, readable};
+use super::acl::{NewAcl, NewAcls, is_open, readable, sent_acl};
 use super::{Session, ZkError};
 
 /// ACL reads in flight at once.
@@ -52,6 +53,30 @@ impl Session {
         self.repeat(READING, NEW, || self.new_acls(parents())).await
     }
 
+    /// Returns the ACLs of what a commitment creates. Znodes that it restores get their saved ACLs first where theirs
+    /// allow more, so that the old data reach no new readers.
+    pub(super) async fn acls_for(&self, commitment: &Commitment) -> Result<NewAcls, ZkError> {
+        let mut acls = self.acls_of(commitment.plan()).await?;
+        for (path, saved) in commitment.acls() {
+            let restorable = (!is_backup(path)).then(|| saved.restorable(self.is_authenticated));
+            acls.given.insert(
+                path.as_str().to_owned(),
+                sent_acl(restorable.as_ref().unwrap_or(saved)),
+            );
+        }
+        for path in commitment.plan().parts().1.iter().map(Change::path) {
+            if let Some(saved) = commitment.acls().get(path)
+                && let Some((live, _)) = self.acl_of(path).await?
+                && !live.is_within(saved)
+            {
+                let set = || self.client.set_acl(path.as_str(), acls.of(path), -1);
+                self.repeat("setting the saved ACL of", path.as_str(), set)
+                    .await?;
+            }
+        }
+        Ok(acls)
+    }
+
     /// Reads what decides about the ACLs of new znodes, so that it is known when the first is created; what fails now fails
     /// again then.
     pub async fn foresee_acls(&self) {
@@ -70,6 +95,7 @@ impl Session {
             hosts: hosts.clone(),
             others: Some(others),
             found: HashMap::new(),
+            given: HashMap::new(),
         };
         if let NewAcl::Open = self.new_acl {
             let open = Acl::open();
@@ -98,6 +124,7 @@ impl Session {
             hosts: hosts.clone(),
             others: is_one.then(|| root.clone()),
             found,
+            given: HashMap::new(),
         })
     }
 

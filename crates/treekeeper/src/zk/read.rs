@@ -68,10 +68,7 @@ pub async fn observe(session: &Session, scope: &Scope, method: ReadMethod) -> Re
 /// # Errors
 /// NoAuth on `path` itself, a lost session, the request deadline.
 pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<LiveTree, ZkError> {
-    let scope = Scope {
-        subtrees: vec![path.clone()],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![path.clone()], Vec::new());
     let reader = reader(
         session,
         Tree::new(LiveNode::unread()),

@@ -90,10 +90,7 @@ pub async fn read_canaries(
     rollout: &Rollout,
     hosts: &ZnodePath,
 ) -> Result<Vec<Canary>, ZkError> {
-    let scope = Scope {
-        subtrees: Vec::new(),
-        nodes: rollout::nodes(rollout, hosts),
-    };
+    let scope = Scope::new(Vec::new(), rollout::nodes(rollout, hosts));
     let live = observe(session, &scope, ReadMethod::Batched).await?;
     Ok(rollout::canaries_in(&live, rollout, hosts))
 }
@@ -103,10 +100,7 @@ pub async fn read_canaries(
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn read_roster(session: &Session) -> Result<Fleet, ZkError> {
-    let scope = Scope {
-        subtrees: vec![ZnodePath::fixed(ROSTER_PATH)],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![ZnodePath::fixed(ROSTER_PATH)], Vec::new());
     Ok(Fleet::of(&observe(session, &scope, ReadMethod::Batched).await?))
 }
 
@@ -265,10 +259,7 @@ pub async fn free_slots_of(session: &Session, host: &str) -> Result<(), ZkError>
 }
 
 async fn read_slots(session: &Session) -> Result<Vec<Held>, ZkError> {
-    let scope = Scope {
-        subtrees: vec![ZnodePath::fixed(SLOTS_PATH)],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![ZnodePath::fixed(SLOTS_PATH)], Vec::new());
     Ok(slot::held(&observe(session, &scope, ReadMethod::Batched).await?))
 }
 

@@ -167,7 +167,12 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
         format!("the cluster is neither stopped nor paused: its version is {first}")
     );
     // An aborted sync is not begun again by itself, and what a person asks for is done.
-    replica.order(What::Sync { force: false }).unwrap();
+    replica
+        .order(What::Sync {
+            force: false,
+            no_backup: false,
+        })
+        .unwrap();
     waiting::wait("the sync", || scene.version() == second);
     replica.wait_for("in-sync");
     assert_snapshot!(replica.said(&[&first, &second]), @"
@@ -240,7 +245,12 @@ fn a_standby_gives_orders_to_the_leader() {
     let standby = Replica::start(&scene, "two", MANUAL);
     standby.wait_for("standby");
     let second = scene.commit("/a\n  x = 2\n");
-    standby.order(What::Sync { force: false }).unwrap();
+    standby
+        .order(What::Sync {
+            force: false,
+            no_backup: false,
+        })
+        .unwrap();
     waiting::wait("the sync", || scene.version() == second);
     let back = What::Rollback {
         target: "1".to_owned(),

@@ -128,10 +128,15 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
             protect,
             unread,
         }) => {
-            let DesiredTree { tree, roots, mounted } = *desired;
+            let DesiredTree {
+                tree,
+                roots,
+                mounted,
+                ownership,
+            } = *desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {roots:?} {mounted:?} {nodes:?}"
+                "{names:?} {protect:?} {unread:?} {roots:?} {mounted:?} {ownership:?} {nodes:?}"
             ))
         }
         other => Err(format!("{other:?}")),

@@ -53,6 +53,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
     (
         "treekeeper",
         &[
+            ("program", 3),
             ("progress", 3),
             ("git", 3),
             ("http", 3),

@@ -155,7 +155,7 @@ proptest! {
                 }
                 Event::Look(roots, edits) => {
                     let roots: BTreeSet<ZnodePath> = roots.iter().map(|root| path(&[*root])).collect();
-                    let scope = Scope { subtrees: roots.into_iter().collect(), nodes: Vec::new() };
+                    let scope = Scope { ignored: Default::default(), subtrees: roots.into_iter().collect(), nodes: Vec::new() };
                     look(&mut cache, &mut server, &scope, &edits);
                     // What was written during that look is seen by the next one.
                     let seen = look(&mut cache, &mut server, &scope, &[]);
@@ -169,10 +169,7 @@ proptest! {
 #[test]
 fn only_what_was_written_is_read_again() {
     let (mut cache, mut server) = (TreeCache::default(), Server::default());
-    let scope = Scope {
-        subtrees: vec![path(&[1]), path(&[2])],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![path(&[1]), path(&[2])], Vec::new());
     for names in [&[1_u8][..], &[1, 1], &[2], &[2, 1]] {
         server.edit(&path(names), false);
     }
@@ -186,10 +183,7 @@ fn only_what_was_written_is_read_again() {
 #[test]
 fn what_was_to_be_read_and_was_not_is_read_next_time() {
     let (mut cache, mut server) = (TreeCache::default(), Server::default());
-    let scope = Scope {
-        subtrees: vec![path(&[1])],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![path(&[1])], Vec::new());
     server.edit(&path(&[1]), false);
     look(&mut cache, &mut server, &scope, &[]);
     cache.wrote(path(&[1]));
@@ -209,10 +203,7 @@ fn what_was_asked_before_reports_were_lost_is_no_answer_after_it() {
 #[test]
 fn znodes_that_may_not_be_read_are_asked_for_each_time() {
     let mut cache = TreeCache::default();
-    let scope = Scope {
-        subtrees: vec![path(&[1])],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![path(&[1])], Vec::new());
     let missing = cache.missing(&scope);
     let mut read = Tree::new(LiveNode::unread());
     read.add(read.root(), "n1", LiveNode::unread());

@@ -18,7 +18,7 @@ use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;
 use self::guesses::{Guesses, Verdict};
 use super::{Fault, Found, Stat};
-use crate::model::{DataVersion, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath, Zxid};
+use crate::model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
 use crate::operation::{OpFault, Scope};
 
 /// How many reads a request holds.
@@ -98,6 +98,7 @@ pub struct TreeReader {
     soonest: Option<Duration>,
     /// Whether znodes that may not be read stay in the tree unread, instead of ending the reading.
     goes_past_denials: bool,
+    ignored: Ownership,
 }
 
 impl TreeReader {
@@ -113,9 +114,13 @@ impl TreeReader {
             answer_bytes: ANSWER_BYTES_AT_FIRST,
             soonest: None,
             goes_past_denials: false,
+            ignored: scope.ignored.clone(),
         };
         for (paths, descend) in [(&scope.subtrees, true), (&scope.nodes, false)] {
-            for path in paths {
+            for path in paths
+                .iter()
+                .filter(|path| !descend || !scope.ignored.ignores(path))
+            {
                 reader.begin(path, descend);
             }
         }
@@ -210,7 +215,9 @@ impl TreeReader {
             } = self.parents.pop()?;
             let known = known.or_else(|| expected.find(&self.tree, node));
             match (children, known) {
-                (Some((children, pzxid)), Some(known)) if children == known.count() => {
+                (Some((children, pzxid)), Some(known))
+                    if children == known.count() && !self.ignores_any(node, &known) =>
+                {
                     self.guess(node, pzxid, &known);
                 }
                 (_, expected) => {
@@ -335,6 +342,16 @@ impl TreeReader {
         }
     }
 
+    /// Returns whether one of the expected children is ignored: only a listing shows that it exists without reading it.
+    fn ignores_any(&self, node: NodeId, expected: &ExpectedNode) -> bool {
+        self.ignored.has_ignores() && {
+            let parent = self.ignored.at(&self.tree.path(node));
+            expected
+                .children()
+                .any(|(name, _)| parent.child(name).is_ignored())
+        }
+    }
+
     /// Makes these the children of a znode and queues those not read yet.
     fn list(&mut self, node: NodeId, mut names: Vec<String>, expected: Option<&ExpectedNode>) {
         names.sort_unstable();
@@ -349,12 +366,20 @@ impl TreeReader {
                 self.tree.detach(guessed);
             }
         }
+        let parent = self
+            .ignored
+            .has_ignores()
+            .then(|| self.ignored.at(&self.tree.path(node)));
         for name in names {
             if self.tree.child(node, &name).is_some() {
                 continue;
             }
             let expected = expected.and_then(|expected| expected.child(&name));
+            let is_ignored = parent.as_ref().is_some_and(|it| it.child(&name).is_ignored());
             let child = self.tree.add(node, name, LiveNode::unread());
+            if is_ignored {
+                continue;
+            }
             self.pending.push_back(Pending {
                 node: child,
                 what: What::Data { descend: true },

@@ -85,10 +85,7 @@ type Change = fn(&mut Server);
 /// Reads `/a` in batches of two, changing the server after the number of batches in `change`; returns what
 /// was read and what was requested.
 fn read(mut server: Server, expected: &Expected, change: Option<(usize, Change)>) -> (String, String) {
-    let scope = Scope {
-        subtrees: vec![ZnodePath::parse("/a").unwrap()],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![ZnodePath::parse("/a").unwrap()], Vec::new());
     let limits = ReadLimits {
         batch_reads_max: 2,
         ..ReadLimits::default()
@@ -159,10 +156,7 @@ fn a_guessed_child_that_is_younger_than_its_parents_answer_proves_nothing() {
 #[test]
 fn an_old_server_is_asked_for_one_thing_after_the_other() {
     let server = Server::of(&TREE);
-    let scope = Scope {
-        subtrees: vec![ZnodePath::parse("/a").unwrap()],
-        nodes: Vec::new(),
-    };
+    let scope = Scope::new(vec![ZnodePath::parse("/a").unwrap()], Vec::new());
     let tree = Tree::new(LiveNode::unread());
     let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default());
     let batch = reader.next(0, &Expected::default()).unwrap();

@@ -77,6 +77,14 @@ impl Pin {
     }
 }
 
+/// Commits that were left for an older one, whose ownership holds while that one is deployed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeftCommits {
+    /// The older one; an earlier release keeps this field when it deploys another.
+    pub at: Revision,
+    pub commits: Vec<Revision>,
+}
+
 /// How an earlier transaction of a sync ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastOutcome {
@@ -105,6 +113,15 @@ pub struct ClusterState {
     pub from: Option<String>,
     /// While applying: the commit that is on its way.
     pub to: Option<Revision>,
+    /// While applying: the commits that were on their way before `to`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interrupted: Vec<Revision>,
+    /// The commits that rollbacks have left, as far as their ownership matters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left: Option<LeftCommits>,
+    /// Whether the last sync ignored any znodes: then nothing is read before the files say which.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores: bool,
     /// The sync that wrote this.
     pub sync_id: String,
     /// How many batches have landed.
@@ -179,6 +196,9 @@ impl ClusterState {
             commit: None,
             from: None,
             to: None,
+            interrupted: Vec::new(),
+            left: None,
+            ignores: false,
             sync_id: String::new(),
             step: 0,
             steps: 0,

@@ -39,7 +39,7 @@ fn lagging() -> ClusterReading {
 #[test]
 fn the_whole_road() {
     insta::assert_snapshot!(World::new().sync(), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -65,7 +65,7 @@ fn all_stop_inside_the_lock() {
 #[test]
 fn force_lifts_the_stop_that_it_read() {
     insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     CRITICAL ALL STOP, cluster version is None
     ");
@@ -131,7 +131,7 @@ fn an_equal_version_is_not_the_end_while_batches_are_left() {
         applying("dead", 1, 2),
     ));
     insta::assert_snapshot!(world.sync(), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -170,7 +170,7 @@ fn a_lagging_host_refuses_before_anything_is_prepared_and_inside_the_lock() {
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -180,7 +180,7 @@ fn a_repair_waits_for_no_host() {
     let mut reading = at(&format!("\"{NEW}\""));
     reading.hosts = vec![host("web", "older")];
     insta::assert_snapshot!(first(reading.clone()).reading(reading).sync_with(|options, _| options.policy.intent = Intent::Repair), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -192,7 +192,7 @@ fn a_lagging_host_does_not_refuse_while_the_version_is_false() {
         ..at("false")
     };
     insta::assert_snapshot!(first(reading).sync(), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -208,7 +208,7 @@ fn an_older_commit_is_fetched_once_more_and_refused() {
     refused: NEW is older than the deployed commit OLD
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.policy.grants.rewind = true), @"
-    read fetch relate fetch relate files read lock read observe commit back
+    read fetch relate fetch relate files read lock read observe files commit back
     applied
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.wanted = Wanted::Named), @"
@@ -243,7 +243,7 @@ fn adopt_lifts_repository_and_lock_style() {
         state.lock = LockStyle::Kazoo;
     });
     insta::assert_snapshot!(first(reading).sync_with(|options, _| options.policy.grants.adopt = true), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }
@@ -261,7 +261,7 @@ fn too_many_deletes_are_refused_inside_the_lock() {
         };
     };
     insta::assert_snapshot!(world.sync_with(strict), @"
-    read fetch relate files read lock read observe release
+    read fetch relate files read lock read observe files release
     refused: the plan deletes 2 znodes, the budget is 1 in all and 0 % of a top-level znode
     ");
 }
@@ -318,7 +318,7 @@ fn a_grant_for_one_commit_is_nothing_to_the_one_that_the_sync_turns_to() {
         };
     };
     insta::assert_snapshot!(world.sync_with(strict), @"
-    read fetch relate files read lock read relate fetch files read read observe release
+    read fetch relate files read lock read relate fetch files read read observe files release
     refused: the plan deletes 2 znodes, the budget is 1 in all and 0 % of a top-level znode
     ");
 }
@@ -355,7 +355,7 @@ fn a_lock_that_is_held_ends_it() {
 #[test]
 fn a_dry_run_takes_no_lock() {
     insta::assert_snapshot!(World::new().sync_with(|options, _| options.mode = Mode::DryRun), @"
-    read fetch relate files read observe
+    read fetch relate files read observe files
     planned
     ");
 }
@@ -367,11 +367,11 @@ fn a_plan_is_made_whatever_would_refuse_it() {
         ..at("null")
     };
     insta::assert_snapshot!(first(reading).sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe
+    read fetch relate files read observe files
     planned, would be refused: the cluster is stopped, by a host or by hand
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe
+    read fetch relate files read observe files
     planned, would be refused: host web has not converged (older -> OLD)
     ");
 }
@@ -387,13 +387,13 @@ fn batches_ask_the_acls_first() {
         context.batch_limits.transaction_operations_max = 1;
         context.batch_limits.batch_bytes_max = 1;
     };
-    insta::assert_snapshot!(world().sync_with(small), @r"
-    read fetch relate files read lock read observe access release
+    insta::assert_snapshot!(world().sync_with(small), @"
+    read fetch relate files read lock read observe files access release
     failed: ZooKeeper denies creating in /a; nothing was written
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
     insta::assert_snapshot!(World { denied: Vec::new(), ..world() }.sync_with(small), @"
-    read fetch relate files read lock read observe access commit back
+    read fetch relate files read lock read observe files access commit back
     applied
     ");
 }
@@ -405,7 +405,7 @@ fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_eve
         ..old()
     };
     insta::assert_snapshot!(inside(gone.clone()).reading(old()).sync(), @"
-    read fetch relate files read lock read prepare read observe commit back
+    read fetch relate files read lock read prepare read observe files commit back
     applied
     ");
     insta::assert_snapshot!(inside(gone).sync(), @"

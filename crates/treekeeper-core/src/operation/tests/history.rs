@@ -44,7 +44,7 @@ fn what_fell_out_already_is_left_alone() {
       delete /lock/ours @0
     "#);
     insta::assert_snapshot!(world.reported(), @"
-    read fetch relate files read lock read observe commit read observe commit back
+    read fetch relate files read lock read observe files commit read observe commit back
     applied
     ");
 }
@@ -118,7 +118,8 @@ fn the_kind_of_a_deployment() {
         };
         world.play(|options, _| edit(options));
         let reported = last(&world);
-        let entry = reported.lines().find(|line| line.contains("history")).unwrap();
+        let is_entry = |line: &&str| line.contains("/history/") || line.contains("/edits/");
+        let entry = reported.lines().find(is_entry).unwrap();
         entry.split(' ').nth(4).unwrap().to_owned()
     };
     let at_old = || cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
@@ -155,8 +156,9 @@ fn a_rollback_needs_no_leave_of_history_or_of_the_pin() {
         ..World::new()
     };
     insta::assert_snapshot!(world.sync_with(|options, _| { options.policy.intent = Intent::Rollback; options.wanted = Wanted::Named; }), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read files observe commit back
     applied
+    warning: OLD cannot be read, so its [ownership] is not honored
     ");
 }
 

@@ -63,7 +63,7 @@ pub(super) fn two_batches(world: World) -> String {
 #[test]
 fn a_conflict_is_planned_again() {
     insta::assert_snapshot!(World::new().answers([rejected(0, 3, OpFault::BadVersion)]).sync(), @"
-    read fetch relate files read lock read observe commit read observe commit back
+    read fetch relate files read lock read observe files commit read observe commit back
     applied
     ");
 }
@@ -72,7 +72,7 @@ fn a_conflict_is_planned_again() {
 fn five_more_plans_are_made_and_the_place_is_reported() {
     let conflicts = (0..6).map(|_| rejected(0, 3, OpFault::NoNode));
     insta::assert_snapshot!(World::new().answers(conflicts).sync(), @"
-    read fetch relate files read lock read observe commit read observe commit read observe commit read observe commit read observe commit read observe commit release
+    read fetch relate files read lock read observe files commit read observe commit read observe commit read observe commit read observe commit read observe commit release
     failed: others kept changing the tree: 5 plans were overtaken, the last one at /a
     hint: find out what writes there, then run the same command again
     ");
@@ -97,7 +97,7 @@ fn every_kind_of_conflict_is_planned_again_and_nothing_else_is() {
         .answers([rejected(0, 3, OpFault::Other("odd".to_owned()))])
         .sync();
     insta::assert_snapshot!(reported, @"
-    read fetch relate files read lock read observe commit release
+    read fetch relate files read lock read observe files commit release
     failed: the server refused to write /a: odd
     hint: `treekeeper doctor` checks the server
     ");
@@ -108,7 +108,7 @@ fn a_candidate_that_is_gone_ends_it_without_a_release() {
     for cause in [OpFault::NoNode, OpFault::BadVersion] {
         insta::allow_duplicates! {
             insta::assert_snapshot!(World::new().answers([rejected(0, 0, cause)]).sync(), @"
-            read fetch relate files read lock read observe commit
+            read fetch relate files read lock read observe files commit
             failed: the cluster lock was taken away while the plan was applied
             hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
             ");
@@ -125,7 +125,7 @@ fn a_request_that_is_refused_as_a_whole_is_not_a_lost_lock() {
         cause,
     });
     insta::assert_snapshot!(World::new().answers([("commit", answer)]).sync(), @"
-    read fetch relate files read lock read observe commit release
+    read fetch relate files read lock read observe files commit release
     failed: the server refused the plan: throttled
     hint: `treekeeper doctor` checks the server
     ");
@@ -137,13 +137,13 @@ fn a_denied_change_is_listed_with_the_others() {
         denied: vec![Denial::of(Right::Set, &ZnodePath::parse("/a").unwrap())],
         ..World::new()
     };
-    insta::assert_snapshot!(world.answers([rejected(0, 3, OpFault::NoAuth)]).sync(), @r"
-    read fetch relate files read lock read observe commit access release
+    insta::assert_snapshot!(world.answers([rejected(0, 3, OpFault::NoAuth)]).sync(), @"
+    read fetch relate files read lock read observe files commit access release
     failed: ZooKeeper denies setting /a; nothing was written
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
-    insta::assert_snapshot!(World::new().answers([rejected(0, 1, OpFault::NoAuth)]).sync(), @r"
-    read fetch relate files read lock read observe commit release
+    insta::assert_snapshot!(World::new().answers([rejected(0, 1, OpFault::NoAuth)]).sync(), @"
+    read fetch relate files read lock read observe files commit release
     failed: ZooKeeper denies writing /hosts; nothing was written
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
     ");
@@ -152,7 +152,7 @@ fn a_denied_change_is_listed_with_the_others() {
 #[test]
 fn a_lost_reply_of_a_whole_plan_is_a_success() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, whole())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier back
+    read fetch relate files read lock read observe files commit barrier back
     applied
     ");
 }
@@ -160,12 +160,12 @@ fn a_lost_reply_of_a_whole_plan_is_a_success() {
 #[test]
 fn a_lost_request_is_planned_again() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(true, before())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier observe commit back
+    read fetch relate files read lock read observe files commit barrier observe commit back
     applied
     ");
     let world = World::new().answers((0..6).flat_map(|_| [lost(), barrier_answered(true, before())]));
     insta::assert_snapshot!(world.sync(), @"
-    read fetch relate files read lock read observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier release
+    read fetch relate files read lock read observe files commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier release
     failed: the plan was sent 6 times, and the connection broke again
     hint: find out what breaks connections to ZooKeeper, then run the same command again
     ");
@@ -174,14 +174,14 @@ fn a_lost_request_is_planned_again() {
 #[test]
 fn a_lost_request_without_the_lock_wrote_nothing() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, before())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier
+    read fetch relate files read lock read observe files commit barrier
     failed: the cluster lock was taken away while the plan was applied
     hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
     ");
     // Another syncer's sync is not ours.
     let theirs = cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, theirs)]).sync(), @"
-    read fetch relate files read lock read observe commit barrier
+    read fetch relate files read lock read observe files commit barrier
     failed: the cluster lock was taken away while the plan was applied
     hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
     ");
@@ -190,16 +190,16 @@ fn a_lost_request_without_the_lock_wrote_nothing() {
 #[test]
 fn lost_batches_are_counted_by_the_state() {
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, half())])), @"
-    read fetch relate files read lock read observe access commit barrier observe access commit back
+    read fetch relate files read lock read observe files access commit barrier observe access commit back
     applied
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, half())])), @"
-    read fetch relate files read lock read observe access commit barrier
+    read fetch relate files read lock read observe files access commit barrier
     failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, whole())])), @"
-    read fetch relate files read lock read observe access commit barrier back
+    read fetch relate files read lock read observe files access commit barrier back
     applied
     ");
 }
@@ -208,7 +208,7 @@ fn lost_batches_are_counted_by_the_state() {
 fn an_all_stop_is_met_after_a_lost_reply() {
     let stopped = cluster("{\"version\":null}", applying(SYNC, 1, 2));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, stopped)])), @"
-    read fetch relate files read lock read observe access commit barrier release
+    read fetch relate files read lock read observe files access commit barrier release
     refused: the cluster is stopped, by a host or by hand
     warning: 1 of 2 batches are in the tree, which is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
@@ -223,17 +223,17 @@ fn batches_that_landed_are_reported_however_it_ends() {
     };
     let after_one = |operation, cause| two_batches(world().answers([rejected(2, operation, cause)]));
     insta::assert_snapshot!(after_one(0, OpFault::NoNode), @"
-    read fetch relate files read lock read observe access commit
+    read fetch relate files read lock read observe files access commit
     failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
     ");
     insta::assert_snapshot!(after_one(3, OpFault::Other("odd".to_owned())), @"
-    read fetch relate files read lock read observe access commit release
+    read fetch relate files read lock read observe files access commit release
     failed: the server refused to write /a: odd; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: `treekeeper doctor` checks the server; the next sync repairs it: `treekeeper sync`
     ");
-    insta::assert_snapshot!(after_one(3, OpFault::NoAuth), @r"
-    read fetch relate files read lock read observe access commit release
+    insta::assert_snapshot!(after_one(3, OpFault::NoAuth), @"
+    read fetch relate files read lock read observe files access commit release
     failed: ZooKeeper denies writing /a; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: give treekeeper's identity the permission, or configure the one that has it ([auth]); the next sync repairs it: `treekeeper sync`
     ");
@@ -241,7 +241,7 @@ fn batches_that_landed_are_reported_however_it_ends() {
     let answers = std::iter::once(rejected(2, 3, OpFault::BadVersion))
         .chain((0..5).map(|_| rejected(0, 1, OpFault::BadVersion)));
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
-    read fetch relate files read lock read observe access commit read observe access commit read observe access commit read observe access commit read observe access commit read observe access commit release
+    read fetch relate files read lock read observe files access commit read observe access commit read observe access commit read observe access commit read observe access commit read observe access commit release
     failed: others kept changing the tree: 5 plans were overtaken, the last one at /hosts; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: find out what writes there, then run the same command again; the next sync repairs it: `treekeeper sync`
     ");
@@ -251,7 +251,7 @@ fn batches_that_landed_are_reported_however_it_ends() {
         rejected(0, 0, OpFault::NoNode),
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
-    read fetch relate files read lock read observe access commit read observe access commit
+    read fetch relate files read lock read observe files access commit read observe access commit
     failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
     ");
@@ -263,7 +263,7 @@ fn batches_that_landed_are_reported_however_it_ends() {
         session_lost("observe"),
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
-    read fetch relate files read lock read observe access commit read observe
+    read fetch relate files read lock read observe files access commit read observe
     failed: the session was lost; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: the next sync repairs it: `treekeeper sync`
     ");
@@ -279,11 +279,11 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
         two_batches(world.answers([rejected(2, 1, OpFault::BadVersion)]))
     };
     insta::assert_snapshot!(run(cluster("{\"version\":false,\"note\":1}", applying(SYNC, 1, 2))), @"
-    read fetch relate files read lock read observe access commit read observe access commit back
+    read fetch relate files read lock read observe files access commit read observe access commit back
     applied
     ");
     insta::assert_snapshot!(run(cluster("{\"version\":\"by hand\"}", applying(SYNC, 1, 2))), @"
-    read fetch relate files read lock read observe access commit read release
+    read fetch relate files read lock read observe files access commit read release
     failed: the version or the state was changed by others while batches were applied; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: `treekeeper status` shows what they say now; the next sync repairs it: `treekeeper sync`
     ");
@@ -301,7 +301,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
         "{gone}"
     );
     insta::assert_snapshot!(run(cluster("{\"version\":null}", applying(SYNC, 1, 2))), @"
-    read fetch relate files read lock read observe access commit read release
+    read fetch relate files read lock read observe files access commit read release
     refused: the cluster is stopped, by a host or by hand
     warning: 1 of 2 batches are in the tree, which is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
@@ -312,22 +312,22 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
 fn a_lost_session_is_reopened() {
     let run = |answer| two_batches(World::new().answers([lost(), session_lost("barrier"), answer]));
     insta::assert_snapshot!(run(reopened(whole())), @"
-    read fetch relate files read lock read observe access commit barrier reopen back
+    read fetch relate files read lock read observe files access commit barrier reopen back
     applied
     warning: the session was lost after everything had been applied
     ");
     insta::assert_snapshot!(run(reopened(half())), @"
-    read fetch relate files read lock read observe access commit barrier reopen
+    read fetch relate files read lock read observe files access commit barrier reopen
     failed: the session was lost while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: the next sync repairs it: `treekeeper sync`
     ");
     insta::assert_snapshot!(run(reopened(before())), @"
-    read fetch relate files read lock read observe access commit barrier reopen
+    read fetch relate files read lock read observe files access commit barrier reopen
     failed: the session was lost before anything was written
     hint: run the same command again
     ");
     insta::assert_snapshot!(run(broken("reopen")), @"
-    read fetch relate files read lock read observe access commit barrier reopen
+    read fetch relate files read lock read observe files access commit barrier reopen
     unknown: whether the plan was applied is not known: it broke
     hint: run `treekeeper status` when ZooKeeper answers again; a sync repairs what is missing
     ");
@@ -384,13 +384,13 @@ fn an_edit_is_looked_for_in_the_tree() {
 #[test]
 fn once_it_is_applied_nothing_makes_it_a_failure() {
     insta::assert_snapshot!(World::new().answers([broken("back")]).sync(), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     warning: the plan was applied, but could not be read back: it broke
     ");
     let differing = ("back", Answer::Differing(vec![path("/a")]));
     insta::assert_snapshot!(World::new().answers([differing]).sync(), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     warning: 1 znodes were changed by others since they were written, the first is /a
     ");
@@ -409,7 +409,7 @@ fn a_failed_release_changes_nothing() {
         };
     });
     insta::assert_snapshot!(reported, @"
-    read fetch relate files read lock read observe release
+    read fetch relate files read lock read observe files release
     refused: the plan deletes 1 znode, the budget is 0 in all and 0 % of a top-level znode
     ");
 }
@@ -448,12 +448,12 @@ fn what_is_ended_by_hand_releases_the_lock_and_says_what_has_landed() {
     ");
     let halted = CommitAnswer::Halted { transactions: 2 };
     insta::assert_snapshot!(two_batches(World::new().answers([("commit", Answer::Commit(halted))])), @"
-    read fetch relate files read lock read observe access commit release
+    read fetch relate files read lock read observe files access commit release
     failed: interrupted; 1 of 2 batches are in the tree, which is marked as incomplete
     hint: the next sync repairs it: `treekeeper sync`
     ");
     insta::assert_snapshot!(World::new().answers([lost(), interrupted("barrier"), interrupted("reopen")]).sync(), @"
-    read fetch relate files read lock read observe commit barrier reopen
+    read fetch relate files read lock read observe files commit barrier reopen
     unknown: whether the plan was applied is not known: interrupted
     hint: run `treekeeper status` when ZooKeeper answers again; a sync repairs what is missing
     ");

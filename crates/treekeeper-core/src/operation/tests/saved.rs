@@ -19,6 +19,7 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
     };
     let base = receipt.base.unwrap();
     let saving = Saving {
+        on_drift: Default::default(),
         treekeeper: "0",
         at: "then",
         by: "ada",
@@ -58,7 +59,7 @@ fn apply_with(
 #[test]
 fn a_saved_plan_is_applied_as_a_sync_applies_it() {
     insta::assert_snapshot!(apply(World::new()), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
     let mut world = World::new();
@@ -79,7 +80,7 @@ fn a_node_that_changed_is_reported_from_inside_the_lock() {
         ..World::new()
     };
     insta::assert_snapshot!(apply(world), @"
-    read fetch relate files read lock read observe release
+    read fetch relate files read lock read observe files release
     stale: the plan is stale: what it was made against has changed
     - /a/b: expected nothing to do, found data version 7 of a znode that the files don't define
     hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
@@ -93,7 +94,7 @@ fn own_nodes_that_changed_are_reported_without_taking_the_lock() {
         ..World::new()
     };
     insta::assert_snapshot!(apply(world), @"
-    read fetch relate files read observe
+    read fetch relate files read observe files
     stale: the plan is stale: what it was made against has changed
     - /hosts: expected version OLD at data version 3, found version another at data version 3
     hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
@@ -123,7 +124,7 @@ fn a_plan_that_was_applied_is_reported_so() {
 fn a_conflict_is_reported_and_never_planned_around() {
     let world = World::new().answers([rejected(0, 3, OpFault::NotEmpty)]);
     insta::assert_snapshot!(apply(world), @"
-    read fetch relate files read lock read observe commit read observe release
+    read fetch relate files read lock read observe files commit read observe release
     stale: the plan is stale: what it was made against has changed
     - /a: expected no other write there while the plan is applied, found another write: the node has children
     hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
@@ -135,7 +136,7 @@ fn a_lost_reply_is_decided_and_the_same_plan_sent_again() {
     let before = || cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
     let world = World::new().answers([lost(), barrier_answered(true, before())]);
     insta::assert_snapshot!(apply(world), @"
-    read fetch relate files read lock read observe commit barrier observe commit back
+    read fetch relate files read lock read observe files commit barrier observe commit back
     applied
     ");
 }
@@ -152,7 +153,7 @@ fn the_gates_are_those_of_a_sync() {
     CRITICAL ALL STOP, cluster version is None
     ");
     insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     CRITICAL ALL STOP, cluster version is None
     ");
@@ -167,7 +168,7 @@ fn the_gates_are_those_of_a_sync() {
         ..World::new()
     };
     insta::assert_snapshot!(apply_with(deletes(), deletes(), none), @"
-    read fetch relate files read lock read observe release
+    read fetch relate files read lock read observe files release
     refused: the plan deletes 1 znode, the budget is 0 in all and 0 % of a top-level znode
     ");
     let granted = |options: &mut SyncOptions, context: &mut Context| {
@@ -175,7 +176,7 @@ fn the_gates_are_those_of_a_sync() {
         options.policy.grants.allow_delete = Some(1);
     };
     insta::assert_snapshot!(apply_with(deletes(), deletes(), granted), @"
-    read fetch relate files read lock read observe commit back
+    read fetch relate files read lock read observe files commit back
     applied
     ");
 }

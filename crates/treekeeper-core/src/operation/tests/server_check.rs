@@ -76,7 +76,7 @@ fn rejected(transaction: usize, operation: usize, cause: OpFault) -> (&'static s
 #[test]
 fn the_very_transaction_is_asked_about_without_the_lock() {
     insta::assert_snapshot!(check_on_server(three_kinds(), |_, _| {}), @r#"
-    read fetch relate files read observe check done
+    read fetch relate files read observe files check done
     planned
     transaction 0
       set /hosts {"version":"NEW"} @3
@@ -95,7 +95,7 @@ fn the_very_transaction_is_asked_about_without_the_lock() {
 #[test]
 fn of_batches_what_is_alone_is_asked_about_and_of_the_rest_the_acls() {
     insta::assert_snapshot!(check_on_server(three_kinds(), tiny), @r#"
-    read fetch relate files read observe check access done
+    read fetch relate files read observe files check access done
     planned
     transaction 0
       set /hosts {"version":false} @3

@@ -8,22 +8,22 @@ use super::*;
 fn batches_that_another_sync_went_over_are_not_said_to_be_unwritten() {
     let theirs = || cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, theirs())])), @"
-    read fetch relate files read lock read observe access commit barrier
+    read fetch relate files read lock read observe files access commit barrier
     failed: the cluster lock was taken away while the plan was applied, and another sync has written since
     hint: run the same command again
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, theirs())])), @"
-    read fetch relate files read lock read observe access commit barrier release
+    read fetch relate files read lock read observe files access commit barrier release
     failed: the cluster lock was taken away while the plan was applied, and another sync has written since
     hint: run the same command again
     ");
     insta::assert_snapshot!(
         two_batches(World::new().answers([lost(), session_lost("barrier"), reopened(theirs())])),
         @"
-        read fetch relate files read lock read observe access commit barrier reopen
-        failed: the session was lost while the plan was applied, and another sync has written since
-        hint: run the same command again
-        "
+    read fetch relate files read lock read observe files access commit barrier reopen
+    failed: the session was lost while the plan was applied, and another sync has written since
+    hint: run the same command again
+    "
     );
 }
 
@@ -46,7 +46,7 @@ fn the_one_transaction_that_ends_batches_counts_them_when_it_is_lost() {
         barrier_answered(false, theirs()),
     ];
     insta::assert_snapshot!(two_batches(world.answers(answers)), @"
-    read fetch relate files read lock read observe access commit read observe commit barrier
+    read fetch relate files read lock read observe files access commit read observe commit barrier
     failed: the cluster lock was taken away while the plan was applied, and another sync has written since
     hint: run the same command again
     ");
@@ -60,12 +60,12 @@ fn a_state_that_was_made_again_shows_nothing() {
         cluster(&format!("{{\"version\":\"{OLD}\"}}"), state)
     };
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, recreated())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier
+    read fetch relate files read lock read observe files commit barrier
     unknown: the cluster lock was taken away, and /treekeeper/state no longer says what was written
     hint: `treekeeper plan` shows what differs; a sync repairs it
     ");
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier reopen
+    read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer says what was written
     hint: `treekeeper plan` shows what differs; a sync repairs it
     ");
@@ -79,7 +79,7 @@ fn a_state_that_somebody_else_wrote_after_it_was_made_again_shows_nothing() {
         cluster(&format!("{{\"version\":\"{OLD}\"}}"), state)
     };
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
-    read fetch relate files read lock read observe commit barrier reopen
+    read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer says what was written
     hint: `treekeeper plan` shows what differs; a sync repairs it
     ");
@@ -98,12 +98,12 @@ fn a_state_that_has_forgotten_shows_nothing() {
             .sync()
     };
     insta::assert_snapshot!(reported(8), @"
-    read fetch relate files read lock read observe commit barrier reopen
+    read fetch relate files read lock read observe files commit barrier reopen
     failed: the session was lost before anything was written
     hint: run the same command again
     ");
     insta::assert_snapshot!(reported(9), @"
-    read fetch relate files read lock read observe commit barrier reopen
+    read fetch relate files read lock read observe files commit barrier reopen
     unknown: the session was lost, and /treekeeper/state no longer says what was written
     hint: `treekeeper plan` shows what differs; a sync repairs it
     ");

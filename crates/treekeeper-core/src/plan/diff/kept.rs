@@ -1,7 +1,7 @@
 //! Decides which live znodes stay although no file defines them.
 
 use super::{Differ, spell};
-use crate::model::{NodeId, ZnodePath};
+use crate::model::{NodeId, Share, ZnodePath};
 use crate::plan::SpareReason;
 
 /// Whose a protected znode is.
@@ -19,7 +19,9 @@ impl Differ<'_> {
         let mut kept: Vec<Option<SpareReason>> = vec![None; subtree.len()];
         for place in (0..subtree.len()).rev() {
             let (id, parent) = subtree[place];
-            if let Some(owner) = self.live.content(id).ephemeral_owner {
+            if self.share(id).is_some() {
+                kept[place] = Some(SpareReason::Owned);
+            } else if let Some(owner) = self.live.content(id).ephemeral_owner {
                 kept[place] = Some(SpareReason::Ephemeral { owner });
             } else if self.is_role_lock_request(id) {
                 kept[place] = Some(SpareReason::HoldsRoleLocks);
@@ -33,6 +35,7 @@ impl Differ<'_> {
                     SpareReason::HoldsEphemeral
                 }
                 Some(SpareReason::Protected | SpareReason::HoldsProtected) => SpareReason::HoldsProtected,
+                Some(SpareReason::Owned | SpareReason::HoldsOwned) => SpareReason::HoldsOwned,
             };
             // A protected znode that the files gave up is for the operator to judge, whatever is below it.
             let is_given_up = reason == SpareReason::HoldsProtected
@@ -42,6 +45,23 @@ impl Differ<'_> {
             }
         }
         kept
+    }
+
+    /// Returns how much of a live znode is left to an application.
+    pub(super) fn share(&self, id: NodeId) -> Option<Share> {
+        let ownership = Some(&self.desired.ownership).filter(|it| !it.is_empty())?;
+        ownership.share(&self.live.path(id))
+    }
+
+    /// Returns whether a live znode's data are an application's.
+    pub(super) fn is_applications(&self, id: NodeId) -> bool {
+        self.share(id) >= Some(Share::CreateOnly)
+    }
+
+    /// Returns whether a node of the files is never created.
+    pub(super) fn is_ignored(&self, id: NodeId) -> bool {
+        let ownership = &self.desired.ownership;
+        ownership.has_ignores() && ownership.ignores(&self.desired_path(id))
     }
 
     /// Returns whether the node is a role below `/role-locks`, whose children are agents' requests.
@@ -67,10 +87,10 @@ impl Differ<'_> {
 
     /// Returns whose a protected node is; `None` if it isn't protected, or that is not known.
     fn protected(&self, id: NodeId) -> Option<Owner> {
-        let ownership = self.options.ownership.as_ref()?;
+        let protections = self.options.protections.as_ref()?;
         let path = spell(&ZnodePath::root(), self.live, id);
-        let mut globs = ownership.protections.iter().map(|protection| &protection.glob);
-        let owner = match ownership.deployed.tree.find(&path) {
+        let mut globs = protections.globs.iter().map(|protection| &protection.glob);
+        let owner = match protections.deployed.tree.find(&path) {
             Some(_) => Owner::Files,
             None => Owner::Others,
         };

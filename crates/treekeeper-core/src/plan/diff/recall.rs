@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{DiffOptions, Differ, Step, Trim};
-use crate::model::NodeId;
+use crate::model::{DesiredTree, NodeId};
 use crate::plan::memory::{Compared, Equal, Memory};
 
 /// What is known of the trees of a plan.
@@ -25,7 +25,7 @@ impl Differ<'_> {
             deployed_roots: _,
             within,
             prune: _,
-            ownership: _,
+            protections: _,
         } = self.options;
         let is_plain = base.is_root() && *trim == Trim::ByRoot && live_parents.is_empty() && within.is_none();
         if is_plain {
@@ -46,7 +46,10 @@ impl Differ<'_> {
             equal: vec![None; desired.children(desired.root()).len()],
             is_known: vec![false; live.children(live.root()).len()],
         };
-        let Some(mut before) = before.filter(|before| before.desired.mounted == self.desired.mounted) else {
+        let is_alike = |old: &DesiredTree| {
+            old.mounted == self.desired.mounted && old.ownership == self.desired.ownership
+        };
+        let Some(mut before) = before.filter(|before| is_alike(&before.desired)) else {
             return recall;
         };
         let mut places = vec![None; before.live.children(before.live.root()).len()];
@@ -64,7 +67,7 @@ impl Differ<'_> {
             };
             let is_reached = are_same || self.reach(top, None) == equal.reach;
             let is_apart = self.mounts.are_apart(equal.reach);
-            let holds = is_reached && !is_apart && self.is_ownership_irrelevant(&equal);
+            let holds = is_reached && !is_apart && self.is_protection_irrelevant(&equal);
             if let Some(live) = places[equal.live].filter(|_| holds) {
                 recall.is_known[live] = true;
                 recall.equal[place] = Some(Equal { live, ..equal });
@@ -125,12 +128,12 @@ impl Differ<'_> {
             unchanged: self.plan.unchanged - unchanged,
             spared: self.plan.spared[spared..].to_vec(),
         });
-        equal.filter(|equal| self.is_ownership_irrelevant(equal))
+        equal.filter(|equal| self.is_protection_irrelevant(equal))
     }
 
     /// Returns whether it holds whoever owns the protected znodes: that decides only what is spared, and why.
-    fn is_ownership_irrelevant(&self, equal: &Equal) -> bool {
-        self.options.ownership.is_none() || equal.spared.is_empty()
+    fn is_protection_irrelevant(&self, equal: &Equal) -> bool {
+        self.options.protections.is_none() || equal.spared.is_empty()
     }
 
     /// Returns how much is in the plan besides what is equal and what is spared.

@@ -16,7 +16,7 @@ pub use write::{Saving, write};
 
 use crate::model::cluster::{ClusterReading, StateReading};
 use crate::model::remedy::{FileStep, Remedy};
-use crate::model::{Bump, DataVersion, HashKey, Overlay, Revision, Zxid, hex, printable};
+use crate::model::{Bump, DataVersion, HashKey, OnDrift, Overlay, Revision, Zxid, hex, printable};
 
 /// The schema number, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 1;
@@ -100,6 +100,9 @@ pub struct SavedOptions {
     pub prune_roots: bool,
     /// Which commits bump the version of `/hosts`.
     pub bump: Bump,
+    /// Absent for `overwrite`, so that 0.2.0 reads the plans that it can apply.
+    #[serde(default)]
+    pub on_drift: OnDrift,
 }
 
 /// One operation of a saved plan.

@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 
 use super::{Base, Canonical, DIGEST, KIND, SCHEMA};
 use crate::model::secret::first_release;
-use crate::model::{Bump, HashKey, Overlay, Revision, Text, Value, ZnodePath, Zxid, decode};
+use crate::model::{Bump, HashKey, OnDrift, Overlay, Revision, Text, Value, ZnodePath, Zxid, decode};
 use crate::plan::json::{list, string, text, write_orphan, write_spared, write_value};
 use crate::plan::secrets::value_bytes;
 use crate::plan::{Change, Plan, Secrets};
@@ -32,6 +32,7 @@ pub struct Saving<'a> {
     pub prune_roots: bool,
     /// Which commits bump the version of `/hosts`.
     pub bump: Bump,
+    pub on_drift: OnDrift,
     /// What would have refused it when it was made, safe to print.
     pub refused_by: &'a [String],
     /// A random key for the hashes.
@@ -76,11 +77,15 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &Saving<'_>) -> fmt::Result {
     string(out, saving.path)?;
     write!(
         out,
-        ",\"overlay\":\"{}\",\"prune_roots\":{},\"bump\":\"{}\"}}",
+        ",\"overlay\":\"{}\",\"prune_roots\":{},\"bump\":\"{}\"",
         saving.overlay.word(),
         saving.prune_roots,
         saving.bump.word()
     )?;
+    if saving.on_drift != OnDrift::Overwrite {
+        write!(out, ",\"on_drift\":\"{}\"", saving.on_drift.word())?;
+    }
+    out.write_str("}")?;
     field(out, "key", &saving.key.hex())?;
     out.write_str(",\n\"hosts\":")?;
     match &base.hosts {

@@ -154,8 +154,8 @@ proptest! {
                 prune: if wish.prunes { roots.clone() } else { names(&[]) },
                 deployed_roots: roots,
                 within: wish.within.map(|names| path(&names)),
-                ownership: wish.protects.then(|| Ownership {
-                    protections: vec![protection],
+                protections: wish.protects.then(|| Protections {
+                    globs: vec![protection],
                     deployed: desired.clone().into(),
                 }),
                 ..DiffOptions::default()

@@ -46,6 +46,7 @@ fn usual() -> ClusterReading {
 fn text(plan: &Plan, cluster: &ClusterReading) -> String {
     let mut text = String::new();
     let saving = Saving {
+        on_drift: Default::default(),
         treekeeper: "0.2.0",
         at: "2026-01-02T03:04:05Z",
         by: "ada@ops-1",

@@ -13,6 +13,14 @@ pub const SECTIONS: &[(&str, &str)] = &[
         "delete",
         "The delete budget: a plan that deletes more is refused until it is allowed once, with --allow-delete.",
     ),
+    (
+        "ownership",
+        "Znodes that belong to applications. A repository can list its own in its treekeeper.toml.",
+    ),
+    (
+        "backup",
+        "Copies of overwritten znodes that git cannot give back, for `treekeeper restore`.",
+    ),
     ("secrets", "What is not printed."),
     (
         "limits",
@@ -77,6 +85,15 @@ pub const KEYS: &[(&str, &str)] = &[
     (
         "after_sync",
         "Commands that run after syncs, each with `run` and the `paths` whose changes it is for.",
+    ),
+    (
+        "before_sync",
+        "Commands that get the plan as JSON before the first write and may refuse it, each with `run` and optional `paths`.",
+    ),
+    (
+        "on_drift",
+        "What a sync does with drift: \"overwrite\" reverts it, \"keep\" writes only what the commit changed, and \"refuse\" \
+         stops instead of overwriting it.",
     ),
     (
         "cluster",
@@ -147,6 +164,18 @@ pub const KEYS: &[(&str, &str)] = &[
     (
         "delete.prune_roots",
         "Makes every sync delete the top-level znodes that an earlier commit defined and no file does now.",
+    ),
+    (
+        "ownership.ignore",
+        "Globs of znodes that, with all below them, are never read, created, changed, deleted or reported.",
+    ),
+    (
+        "ownership.create_only",
+        "Globs of znodes that are created from git if they are absent, and never changed or deleted.",
+    ),
+    (
+        "backup.bytes_max",
+        "The size of all backups together; the oldest are deleted first, and 0 turns backups off.",
     ),
     (
         "secrets.names",
@@ -314,6 +343,7 @@ pub const KEYS: &[(&str, &str)] = &[
 
 /// An example for each key whose default is no value that a file could have.
 pub const EXAMPLES: &[(&str, &str)] = &[
+    ("on_drift", "\"keep\""),
     ("git.url", "\"git@git.example.com:ops/trees.git\""),
     ("git.branch", "\"main\""),
     ("git.mirror", "\"/var/lib/treekeeper/mirror\""),

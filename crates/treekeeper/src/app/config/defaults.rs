@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use toml::Value;
+use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::plan::{BatchLimits, DeleteBudget};
 use treekeeper_core::reconciler::Schedule;
 use treekeeper_core::treefile::ParseLimits;
@@ -58,10 +59,15 @@ pub const KEYS: &[Key] = &[
     value("lock_wait", || text("0s")),
     value("bump", || text("commit")),
     value("repair", || Value::Boolean(false)),
+    words(
+        "on_drift",
+        "not set: \"overwrite\", and \"keep\" for a daemon that reports drift",
+    ),
     words("cluster", "not set: the connection string"),
     value("notify", || Value::Array(Vec::new())),
     value("mount", || Value::Array(Vec::new())),
     value("after_sync", || Value::Array(Vec::new())),
+    value("before_sync", || Value::Array(Vec::new())),
     words("git.url", "not set: commands that read the repository need it"),
     words("git.branch", "not set: the branch that the remote's HEAD names"),
     value("git.path", || text(".")),
@@ -94,6 +100,9 @@ pub const KEYS: &[Key] = &[
     value("delete.take_over", || Value::Array(Vec::new())),
     value("delete.protect", || Value::Array(Vec::new())),
     value("delete.prune_roots", || Value::Boolean(false)),
+    value("ownership.ignore", || Value::Array(Vec::new())),
+    value("ownership.create_only", || Value::Array(Vec::new())),
+    value("backup.bytes_max", || number(BACKUP_BYTES_MAX)),
     value("secrets.names", || Value::Array(Vec::new())),
     value("limits.file_bytes", || {
         number(ReadLimits::default().file_bytes_max)

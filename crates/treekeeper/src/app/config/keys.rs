@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
+use super::sync_keys::{BackupKeys, DeleteKeys, HookKeys, OwnershipKeys};
 use serde::Deserialize;
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::{Bump, Layers, Mount, Overlay};
+use treekeeper_core::model::{Bump, Layers, Mount, OnDrift, Overlay};
 use treekeeper_core::notification::{Event, Until};
 
 /// The configuration file.
@@ -21,12 +22,18 @@ pub struct Config {
     pub bump: Option<Bump>,
     /// Makes every sync run as with `--repair`.
     pub repair: bool,
+    /// What a sync does with drift.
+    pub on_drift: Option<OnDrift>,
     pub git: GitKeys,
     pub hosts: HostsKeys,
     /// What is mounted beside the repository's own mounts.
     pub mount: Vec<Mount>,
     /// Commands that run after syncs.
-    pub after_sync: Vec<AfterSyncKeys>,
+    pub after_sync: Vec<HookKeys>,
+    /// Commands that may refuse a sync.
+    pub before_sync: Vec<HookKeys>,
+    pub ownership: OwnershipKeys,
+    pub backup: BackupKeys,
     pub roots: RootKeys,
     /// The delete budget.
     pub delete: DeleteKeys,
@@ -58,18 +65,6 @@ impl Config {
         ];
         others.into_iter().chain(notify).flatten()
     }
-}
-
-/// `[[after_sync]]`.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct AfterSyncKeys {
-    /// Globs of znodes: a sync that changed one of them runs the command.
-    pub paths: Vec<String>,
-    /// The program and its arguments.
-    pub run: Vec<String>,
-    /// Such as `60s`.
-    pub timeout: Option<String>,
 }
 
 /// `[roots]`.
@@ -355,22 +350,6 @@ pub enum HistoryKey {
     FastForward,
     /// Any commit is accepted.
     Any,
-}
-
-/// `[delete]`.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct DeleteKeys {
-    /// Deletions that one plan may make; 100 by default.
-    pub znodes_max: Option<usize>,
-    /// The percentage of a top-level znode that may be deleted; 30 by default.
-    pub percent_max: Option<usize>,
-    /// Top-level znodes that may lose what no file names at their first sync.
-    pub take_over: Vec<String>,
-    /// Globs of znodes that are never deleted.
-    pub protect: Vec<String>,
-    /// Makes every sync run as with `--prune-roots`.
-    pub prune_roots: bool,
 }
 
 /// `[secrets]`.

@@ -13,16 +13,17 @@ mod keys;
 mod layer;
 mod origins;
 mod overrides;
+mod sync_keys;
 
 pub use catalogue::{KeyEntry, Section, sections};
 pub use defaults::{AGENT_RETRY_PAUSE, AGENT_SESSION_TIMEOUT, LISTEN};
 pub use environment::{all_set as variables_set, unknown as variables_unknown};
 pub use files::{ACL_HINT, auth, read, read_text, searched};
 pub use keys::{
-    AclKey, AclWord, AfterSyncKeys, AgentKeys, AuthKeys, CommitStatusKeys, Config, CountKey, DeleteKeys,
-    DriftKey, FileKeys, ForgeKey, FormatKey, GateKey, GitKeys, HistoryKey, HostsKeys, LimitKeys, MetricsKey,
-    NotifyKeys, OnFailureKey, PathKey, RootKeys, SecretKeys, SecretPlace, ServeKeys, ServeTlsKeys, SyncKey,
-    TlsKeys, WebhookKeys,
+    AclKey, AclWord, AgentKeys, AuthKeys, CommitStatusKeys, Config, CountKey, DriftKey, FileKeys, ForgeKey,
+    FormatKey, GateKey, GitKeys, HistoryKey, HostsKeys, LimitKeys, MetricsKey, NotifyKeys, OnFailureKey,
+    PathKey, RootKeys, SecretKeys, SecretPlace, ServeKeys, ServeTlsKeys, SyncKey, TlsKeys, WebhookKeys,
 };
 pub use origins::{ConfigReport, FileReport, Origin, ValueReport, report};
 pub use overrides::{Environment, Overrides};
+pub use sync_keys::{HookKeys, OwnershipKeys};

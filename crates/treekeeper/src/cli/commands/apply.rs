@@ -12,6 +12,7 @@ use crate::app::{Problem, plan_file, sync};
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
+use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::View;
 use crate::cli::{ending, say};
@@ -36,6 +37,8 @@ pub struct ApplyArgs {
     /// history or a stale plan
     #[arg(short, long)]
     force: bool,
+    #[command(flatten)]
+    on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
     /// Allow the plan to delete up to N znodes, this once
@@ -68,6 +71,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
             prune_roots: false,
             allow_delete: options.allow_delete,
         },
+        on_drift: options.on_drift.asked(),
         ..SyncRequest::default()
     };
     let mut print_event = say::event_printer(global.quiet);

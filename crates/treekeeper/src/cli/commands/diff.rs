@@ -9,7 +9,6 @@ use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::report::Command;
 
-use crate::app::origins::add_origins;
 use crate::app::session::on_session;
 use crate::app::znode_path::znode_path;
 use crate::app::{Problem, status, sync};
@@ -75,8 +74,7 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::drift(&syncer, &repository, &compared, within.clone());
     let deployed = compared.revision;
-    let mut receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
-    add_origins(&mut receipt, &repository, settings.rules(), None);
+    let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
     let redaction = settings.redaction();
     if !matches!(receipt.outcome, Outcome::Planned) {
         if !view.is_text() {

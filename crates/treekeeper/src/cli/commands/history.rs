@@ -18,9 +18,9 @@ const EXAMPLES: &str = "Examples:
   treekeeper history                   the last deployments
   treekeeper history show 12           what number 12 changed";
 
-/// Show the last deployments, newest first: commit, when, by whom, how many znodes, kind, duration
+/// Show the last deployments, heals and edits, newest first
 ///
-/// The last 100 are kept below /treekeeper/history. With --json each also has the commit before it and a
+/// The last 100 deployments and the last 100 other operations are kept, in one numbering. With --json each also has the commit before it and a
 /// digest of the plan that would undo it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
@@ -33,7 +33,7 @@ pub struct HistoryArgs {
 /// The commands of `history`.
 #[derive(Debug, Subcommand)]
 enum HistoryCommand {
-    /// Show what one deployment changed: the difference of its commit from the one before
+    /// Show what one operation changed: the difference of its commit from the one before, and what it backed up
     Show(ShowArgs),
 }
 
@@ -72,7 +72,15 @@ fn show(global: &Global, options: &ShowArgs) -> Result<Exit, Problem> {
     let chosen = block_on(on_session(&connection, async |session| {
         chosen(session, options.number).await
     }))?;
-    let plan = changes(&chosen, &settings.repository()?, settings.rules())?;
+    let changes = || changes(&chosen, &settings.repository()?, settings.rules());
+    let plan = match chosen.deployment.is_deployment().then(changes).transpose() {
+        // The backup is needed most when git no longer has the commit.
+        Err(problem) if chosen.deployment.saved > 0 => {
+            say::warning(&format!("the changes of the commit cannot be shown: {problem}"));
+            Default::default()
+        }
+        plan => plan?.unwrap_or_default(),
+    };
     let redaction = settings.redaction();
     if global.json {
         let mut json = String::new();
@@ -84,7 +92,12 @@ fn show(global: &Global, options: &ShowArgs) -> Result<Exit, Problem> {
     print_with(|mut out| {
         writeln!(out, "{}", chosen.deployment.title())?;
         write_done(&mut out, &plan, redaction.hashed(), options.full)?;
-        writeln!(out, "{}", chosen.deployment.sum())
+        writeln!(out, "{}", chosen.deployment.sum())?;
+        chosen
+            .deployment
+            .backup_lines()
+            .iter()
+            .try_for_each(|line| writeln!(out, "{line}"))
     })?;
     Ok(Exit::Done)
 }

@@ -29,6 +29,7 @@ pub mod parse;
 pub mod pause;
 pub mod plan;
 pub mod resolve;
+pub mod restore;
 pub mod resume;
 pub mod rollback;
 #[cfg(feature = "serve")]
@@ -91,6 +92,7 @@ commands! {
     Pause(pause::PauseArgs),
     History(history::HistoryArgs),
     Rollback(rollback::RollbackArgs),
+    Restore(restore::RestoreArgs),
     Unpin(unpin::UnpinArgs),
     Lock(lock::LockArgs),
     Validate(validate::ValidateArgs),

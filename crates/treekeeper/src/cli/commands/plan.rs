@@ -8,7 +8,6 @@ use treekeeper_core::operation::{Mode, Outcome, Receipt, Timestamp};
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_core::report::{Command, ending as endings, summary};
 
-use crate::app::origins::add_origins;
 use crate::app::plan_file::{self, Shape};
 use crate::app::request::SyncRequest;
 use crate::app::settings::Settings;
@@ -16,6 +15,7 @@ use crate::app::{Problem, snapshot, sync};
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
+use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{PlanFormatArg, View};
 use crate::cli::server::ServerArgs;
@@ -31,7 +31,7 @@ Examples:
 
 /// Show what sync would do, per znode and property
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("on_drift", |it| it.conflicts_with("server")))]
 pub struct PlanArgs {
     /// Save the plan to this file, for `treekeeper apply FILE`; it has keyed hashes in place of secrets; the
     /// key is in the file, so weak secrets can be guessed from it
@@ -50,6 +50,8 @@ pub struct PlanArgs {
     /// Also delete top-level znodes that earlier commits defined and this one doesn't
     #[arg(long, conflicts_with = "server")]
     prune_roots: bool,
+    #[command(flatten)]
+    on_drift: OnDriftArgs,
     /// How to show it [default: text]
     #[arg(long, value_name = "FORMAT", conflicts_with = "server")]
     format: Option<PlanFormatArg>,
@@ -93,6 +95,7 @@ fn request(options: &PlanArgs) -> SyncRequest {
             ..Grants::default()
         },
         check: options.check,
+        on_drift: options.on_drift.asked(),
         ..SyncRequest::default()
     }
 }
@@ -107,12 +110,12 @@ fn over_live_tree(global: &Global, settings: &Settings, options: &PlanArgs) -> R
     let request = request(options);
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::sync(&syncer, &repository, &request, Mode::Plan);
-    let mut receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
-    add_origins(&mut receipt, &repository, settings.rules(), None);
+    let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
     let is_planned = matches!(receipt.outcome, Outcome::Planned);
     if let (Some(file), true) = (&options.out, is_planned) {
         let shape = Shape {
             path: repository.path(),
+            on_drift: syncer.policy.on_drift(&request),
             prune_roots: syncer.policy.prunes_roots(options.prune_roots),
         };
         plan_file::write(file, &receipt, &syncer, shape, Timestamp::now())?;
@@ -134,13 +137,7 @@ fn over_snapshot(
     let request = request(options);
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::plan_against(&syncer, &repository, &snapshot, &request);
-    let mut receipt = run_against(job, &snapshot, &mut print_event);
-    add_origins(
-        &mut receipt,
-        &repository,
-        settings.rules(),
-        Some(&snapshot.redaction),
-    );
+    let receipt = run_against(job, &snapshot, &mut print_event);
     let against = SnapshotReport::of(&snapshot, Timestamp::now());
     report(global, &settings, options, &receipt, Some(&against))
 }
@@ -179,6 +176,7 @@ fn report(
         view.print(receipt, &settings.redaction())?;
     }
     say::warnings(&receipt.warnings);
+    say::lines(endings::backup(receipt).filter(|_| !global.quiet).as_slice());
     if view.is_text() {
         summary::restricted(receipt)
             .iter()

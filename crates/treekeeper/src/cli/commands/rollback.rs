@@ -12,6 +12,7 @@ use crate::app::{Problem, sync};
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
+use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{View, print_changes};
 use crate::cli::runtime::block_on;
@@ -42,6 +43,8 @@ pub struct RollbackArgs {
     /// Override ALL STOP and hosts that have not converged
     #[arg(short, long)]
     force: bool,
+    #[command(flatten)]
+    on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
     /// Allow the plan to delete up to N znodes
@@ -77,9 +80,9 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
             allow_delete: options.allow_delete,
             ..Grants::default()
         },
-        take_over: Vec::new(),
         revision: Some(revision),
-        check: false,
+        on_drift: options.on_drift.asked(),
+        ..SyncRequest::default()
     };
     let redaction = settings.redaction();
     let mut print_event = say::event_printer(global.quiet);

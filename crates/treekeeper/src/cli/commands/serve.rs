@@ -22,6 +22,7 @@ use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::lock_wait::LockWait;
+use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::syncer;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::cli::{reply, say};
@@ -72,6 +73,8 @@ pub struct ServeArgs {
     /// What to do about changes that others make to the tree [default: report]
     #[arg(long, value_name = "WHAT")]
     drift: Option<DriftArg>,
+    #[command(flatten)]
+    on_drift: OnDriftArgs,
     /// File of tokens that say who may do what: lines of `name role sha256`
     #[arg(long, value_name = "FILE")]
     tokens: Option<PathBuf>,
@@ -198,7 +201,10 @@ impl Configured {
             cluster: cluster.clone(),
             recipients: settings.recipients(&repository)?,
         };
-        let syncer = syncer(&settings, connection, LockWait::default())?;
+        let mut syncer = syncer(&settings, connection, LockWait::default())?;
+        syncer
+            .policy
+            .for_daemon(serve.schedule.drift, options.on_drift.asked());
         let reader = Reader::new(
             syncer.clone(),
             repository.clone(),

@@ -2,17 +2,17 @@
 
 use clap::Args;
 use treekeeper_core::model::order::What;
-use treekeeper_core::model::{Grants, Intent};
+use treekeeper_core::model::{Grants, Intent, OnDrift};
 use treekeeper_core::operation::{Mode, Outcome};
 use treekeeper_core::report::{Command, summary};
 
-use crate::app::origins::add_origins;
 use crate::app::request::SyncRequest;
 use crate::app::znode_path::managed_root;
 use crate::app::{Problem, sync};
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
+use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{PlanFormatArg, View};
 use crate::cli::server::ServerArgs;
@@ -21,6 +21,7 @@ use crate::zk::SessionOptions;
 
 /// Deploy the newest commit: make the live tree equal to its files, then set the version of /hosts
 #[derive(Debug, Args)]
+#[command(mut_arg("on_drift", |it| it.conflicts_with("server")))]
 pub struct SyncArgs {
     /// Show the plan and change nothing
     #[arg(short, long, conflicts_with = "server")]
@@ -40,9 +41,14 @@ pub struct SyncArgs {
     /// Repair drift: also plan when the version is equal already
     #[arg(long, conflicts_with = "server")]
     repair: bool,
+    /// Overwrite drift without backing it up; with --server, for admins only
+    #[arg(long)]
+    no_backup: bool,
     /// Sync this commit, tag or branch instead of the branch's tip
     #[arg(long, value_name = "REV", conflicts_with = "server")]
     revision: Option<String>,
+    #[command(flatten)]
+    on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
     /// Allow the plan to delete up to N znodes, and to remove as many properties, this once
@@ -70,8 +76,10 @@ pub struct SyncArgs {
 /// Runs a sync and returns its exit code.
 pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     if let Some(daemon) = options.server.daemon(global)? {
-        return daemon.order(&What::Sync { force: options.force }, None);
+        let (force, no_backup) = (options.force, options.no_backup);
+        return daemon.order(&What::Sync { force, no_backup }, None);
     }
+    let request = request(options)?;
     let settings = global.settings()?;
     let connection = SessionOptions {
         insists_on_hosts: options.adopt,
@@ -85,32 +93,9 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let view = View::asked(global.json, options.format, options.show_secrets, Command::Sync)?;
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
-    let request = SyncRequest {
-        intent: match options.repair {
-            true => Intent::Repair,
-            false => Intent::Deploy,
-        },
-        grants: Grants {
-            force: options.force,
-            adopt: options.adopt,
-            rewind: options.allow_rewind,
-            prune_roots: options.prune_roots,
-            allow_delete: options.allow_delete,
-        },
-        take_over: options
-            .take_over
-            .iter()
-            .map(|root| managed_root(root))
-            .collect::<Result<_, _>>()?,
-        revision: options.revision.clone(),
-        check: options.check,
-    };
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::sync(&syncer, &repository, &request, mode);
-    let mut receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
-    if options.dry_run {
-        add_origins(&mut receipt, &repository, settings.rules(), None);
-    }
+    let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
     if !view.is_text() || (options.dry_run && receipt.plan.is_some()) {
         view.print(&receipt, &settings.redaction())?;
     }
@@ -130,4 +115,36 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         ending::print_late_signal();
         exit
     }))
+}
+
+fn request(options: &SyncArgs) -> Result<SyncRequest, Problem> {
+    let on_drift = options.on_drift.asked();
+    if options.repair && on_drift.is_some_and(|asked| asked != OnDrift::Overwrite) {
+        return Err(Problem::usage(
+            "--repair overwrites drift, so --on-drift can only be `overwrite`",
+        ));
+    }
+    Ok(SyncRequest {
+        intent: match options.repair {
+            true => Intent::Repair,
+            false => Intent::Deploy,
+        },
+        grants: Grants {
+            force: options.force,
+            adopt: options.adopt,
+            rewind: options.allow_rewind,
+            prune_roots: options.prune_roots,
+            allow_delete: options.allow_delete,
+        },
+        take_over: options
+            .take_over
+            .iter()
+            .map(|root| managed_root(root))
+            .collect::<Result<_, _>>()?,
+        revision: options.revision.clone(),
+        check: options.check,
+        on_drift,
+        held: Vec::new(),
+        no_backup: options.no_backup,
+    })
 }

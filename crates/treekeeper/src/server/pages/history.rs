@@ -12,7 +12,7 @@ use serde::Deserialize;
 use treekeeper_core::access::Action;
 use treekeeper_core::model::{printable, short_version};
 use treekeeper_core::plan::{DisplayOptions, Secrets};
-use treekeeper_core::report::history::{CommitReport, Commits, Deployment, KnownDeployment};
+use treekeeper_core::report::history::{CommitReport, Commits, Deployment, KnownDeployment, SavedZnode};
 
 use super::changes::{Changes, Part};
 use super::{Frame, may, show};
@@ -21,6 +21,9 @@ use crate::controller::{Answer, Question};
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::{Site, answer};
+
+/// Znodes of a backup that a page lists.
+const SAVED_SHOWN_MAX: usize = 200;
 
 /// The page at `/history`.
 #[derive(Template)]
@@ -43,7 +46,10 @@ struct Row {
     signer: String,
     at: String,
     by: String,
-    kind: &'static str,
+    kind: String,
+    /// Whether it deployed its commit.
+    is_deployment: bool,
+    saved: usize,
     created: usize,
     changed: usize,
     deleted: usize,
@@ -67,13 +73,15 @@ impl Row {
                 .unwrap_or_default(),
             at: known.at.clone(),
             by: known.by.clone(),
-            kind: known.kind.word(),
+            kind: known.kind_text(),
+            is_deployment: known.is_deployment(),
+            saved: known.saved,
             created: known.created,
             changed: known.changed,
             deleted: known.deleted,
             took: known.took(),
             back: address("/orders/rollback", &[("target", &full)]),
-            is_deployed: deployed == Some(known.commit.as_str()),
+            is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
             full,
         }
     }
@@ -127,6 +135,8 @@ struct DeploymentPage {
     row: Row,
     changes: Changes,
     is_empty: bool,
+    /// The first znodes of its backup, and how many more there are.
+    backup: (Vec<SavedZnode>, usize),
     may_go_back: bool,
 }
 
@@ -154,6 +164,10 @@ pub(crate) async fn deployment(
         is_done: true,
         ..DisplayOptions::default()
     };
+    let shown = |saved: &SavedZnode| SavedZnode {
+        path: printable(&saved.path).into_owned(),
+        ..*saved
+    };
     let page = format!("/history/{number}");
     let part = Part {
         page: &page,
@@ -169,6 +183,10 @@ pub(crate) async fn deployment(
             row: Row::new(known, commits, deployed.as_deref()),
             changes: Changes::of(plan, &options, part),
             is_empty: plan.is_empty(),
+            backup: (
+                known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
+                known.backup.len().saturating_sub(SAVED_SHOWN_MAX),
+            ),
             may_go_back: may(&site, &caller, Action::Rollback),
         },
     )

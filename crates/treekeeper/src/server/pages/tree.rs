@@ -8,9 +8,10 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::model::{Ownership, Share};
 use treekeeper_core::model::{ZnodePath, printable, short_version, utc};
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, UndefinedWord};
+use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord};
 use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
 
 use super::{Frame, show};
@@ -150,18 +151,21 @@ fn page(
             .into(),
         tab,
         stat: stat(znode),
-        marks: marks([
-            znode.is_managed,
-            znode.report.session.is_some(),
-            znode.is_protected,
-            drifted.contains(path),
-        ]),
+        marks: marks(
+            [
+                znode.is_managed,
+                znode.report.session.is_some(),
+                znode.is_protected,
+                drifted.contains(path),
+            ],
+            znode.ownership.share(path),
+        ),
         znode: znode.clone(),
         files,
         children: level
             .children
             .iter()
-            .map(|child| Child::new(path, child, drifted))
+            .map(|child| Child::new(path, child, drifted, &znode.ownership))
             .collect(),
         total: level.total,
         next: level
@@ -172,10 +176,16 @@ fn page(
     }
 }
 
-/// Returns the badges of a znode: whether it is managed, ephemeral, protected, and whether it has drifted.
-fn marks([is_managed, is_ephemeral, is_protected, has_drifted]: [bool; 4]) -> Vec<&'static str> {
+/// Returns the badges of a znode: who owns it, and whether it is ephemeral, protected or drifted.
+fn marks(
+    [is_managed, is_ephemeral, is_protected, has_drifted]: [bool; 4],
+    share: Option<Share>,
+) -> Vec<&'static str> {
     let marks = [
-        (is_managed, "managed"),
+        (is_managed && share < Some(Share::CreateOnly), "managed"),
+        (share == Some(Share::Ignore), "application: ignored"),
+        (share == Some(Share::CreateOnly), "application: create only"),
+        (share == Some(Share::MountIgnore), "application: never deleted"),
         (!is_managed, "not managed"),
         (is_ephemeral, "ephemeral"),
         (is_protected, "protected"),
@@ -188,10 +198,13 @@ fn marks([is_managed, is_ephemeral, is_protected, has_drifted]: [bool; 4]) -> Ve
 }
 
 impl Child {
-    fn new(parent: &ZnodePath, child: &ChildReport, drifted: &[ZnodePath]) -> Child {
+    fn new(parent: &ZnodePath, child: &ChildReport, drifted: &[ZnodePath], ownership: &Ownership) -> Child {
         let path = parent.join(&child.name);
         let has_drifted = drifted.iter().any(|drifted| drifted.is_within(&path));
-        let mut marks = marks([child.managed, child.ephemeral, child.protected, has_drifted]);
+        let mut marks = marks(
+            [child.managed, child.ephemeral, child.protected, has_drifted],
+            ownership.share(&path),
+        );
         marks.extend(child.unread.then_some("unreadable"));
         Child {
             name: child.name.clone(),
@@ -245,11 +258,16 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
             UndefinedWord::Extra => {
                 "No file has it: somebody else created it, and a repair deletes it.".to_owned()
             }
+            UndefinedWord::Application => found.owner.as_ref().map(owned).unwrap_or_default(),
             UndefinedWord::Unmanaged => "No file has it: it is not managed.".to_owned(),
         }),
         Ok(_) => nothing("The files say nothing of it.".to_owned()),
         Err(problem) => nothing(format!("The files can't be compared: {}.", problem.message())),
     }
+}
+
+fn owned(owner: &OwnerReport) -> String {
+    format!("This znode belongs to an application: {}.", owner.text)
 }
 
 fn defined(found: &DefinedReport) -> Files {
@@ -268,11 +286,12 @@ fn defined(found: &DefinedReport) -> Files {
     let change = &found.last_change;
     Files {
         sentence: match found.live {
+            _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
             LiveWord::Same => "The live znode is as the deployed files say.".to_owned(),
             LiveWord::Differs => "The live znode differs from the deployed files.".to_owned(),
             LiveWord::Missing => "The deployed files have it, and it is not there.".to_owned(),
         },
-        differs: found.live != LiveWord::Same,
+        differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),
         change: Some((
             short_version(&change.commit),

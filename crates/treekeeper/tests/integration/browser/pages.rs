@@ -151,10 +151,13 @@ fn pages_say_what_commands_print() {
         "{page}"
     );
 
-    for (path, command) in [("/plan", "plan"), ("/drift", "diff")] {
+    for (path, command) in [
+        ("/plan", &["plan", "--on-drift", "keep"][..]),
+        ("/drift", &["diff"]),
+    ] {
         browser.open(&site.url(path));
         let page = squeezed(&browser.text());
-        let printed = site.treekeeper.stdout(&[command]);
+        let printed = site.treekeeper.stdout(command);
         for line in printed.lines() {
             let line = line.trim_start_matches(['+', '~', '-', ' ']);
             let line = line.split("  (").next().unwrap_or_default();

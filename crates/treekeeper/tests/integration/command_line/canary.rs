@@ -58,10 +58,16 @@ impl Law {
         }
     }
 
-    /// Checks treekeeper's own nodes, and the locks.
+    /// Checks treekeeper's own nodes other than the copies in backups, and the locks.
     fn judge_own_nodes(&mut self, scene: &Scene) {
         for root in ["/treekeeper", "/hosts", "/ZktoolsLocks"] {
-            for node in scene.session.dump(root) {
+            let is_copy = |path: &str| path.starts_with("/treekeeper/backups/") && !path.ends_with("-index");
+            for node in scene
+                .session
+                .dump(root)
+                .iter()
+                .filter(|node| !is_copy(&node.path))
+            {
                 self.judge(&node.path, &String::from_utf8_lossy(&node.data));
             }
         }
@@ -204,6 +210,10 @@ fn a_secret_is_seen_nowhere() {
         &["set", "/a", &format!("password='{}-set'", CANARIES[0])],
         &["set", "/a", &format!("password='{}-set", CANARIES[0])],
         &["set", "/a/absent", &format!("password='{}-set'", CANARIES[0])],
+        &["history", "show", "5"],
+        &["restore", "2", "--dry-run"],
+        &["restore", "2"],
+        &["restore", "5", "--json"],
         &["import", "f.zk"],
         &["import", "f.zk", "--json"],
     ] {

@@ -24,10 +24,12 @@ fn without_files_everything_is_a_default() {
     lock_wait = "0s"                             # default
     bump = "commit"                              # default
     repair = false                               # default
+    # on_drift                                   # not set: "overwrite", and "keep" for a daemon that reports drift
     # cluster                                    # not set: the connection string
     notify = []                                  # default
     mount = []                                   # default
     after_sync = []                              # default
+    before_sync = []                             # default
 
     [git]
     # url                                        # not set: commands that read the repository need it
@@ -57,6 +59,13 @@ fn without_files_everything_is_a_default() {
     take_over = []                               # default
     protect = []                                 # default
     prune_roots = false                          # default
+
+    [ownership]
+    ignore = []                                  # default
+    create_only = []                             # default
+
+    [backup]
+    bytes_max = 16777216                         # default
 
     [secrets]
     names = []                                   # default

@@ -70,12 +70,14 @@ fn a_znode_is_no_directory_of_the_repository() {
 fn set_changes_properties_and_leaves_the_others() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     assert_snapshot!(scene.said(&["set", "/app", "threads=4", "colour='red'"]), @"
+    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
     note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
     assert_snapshot!(scene.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
     assert_snapshot!(scene.said(&["set", "/app/main", "port = 1"]), @"
+    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
     note: /db is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -123,6 +125,7 @@ fn set_on_hosts_and_their_nodes() {
 fn links_are_set_where_they_are_named() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     assert_snapshot!(scene.said(&["ln", "/db/one", "/app/first"]), @"
+    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
     note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -177,7 +180,7 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
         .treekeeper
         .run(&["import", file, "--trim", "--dry-run"])
         .expect(0);
-    assert_snapshot!(scene.both(&dry), @r"
+    assert_snapshot!(scene.both(&dry), @"
     ~ /app
         - far => /db port
         - main -> /db
@@ -188,14 +191,17 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
     + /app/new
     - /app/web
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    note: 2 znodes would be backed up first, since git cannot give the data back
     ");
     assert_eq!(scene.freeze(), before);
     assert_snapshot!(scene.said(&["import", file]), @"
+    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
     note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 1 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.children("/app"), ["new", "web"]);
     assert_snapshot!(scene.said(&["import", file, "--trim"]), @"
+    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
     note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 0 changed, 1 deleted in 1 transaction.
     ");
@@ -276,6 +282,7 @@ fn an_import_has_the_delete_budget() {
     hint: read the plan (`--dry-run`), then allow it once: add `--allow-delete 30`
     ");
     assert_snapshot!(scene.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
+    Saved 30 znodes in backup 2: `treekeeper restore 2` puts the data back.
     note: /a is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 0 changed, 30 deleted in 1 transaction.
     ");

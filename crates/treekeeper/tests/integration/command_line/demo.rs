@@ -155,6 +155,7 @@ fn the_whole_story() {
     5. The live tree is edited by hand
        A plan shows the drift, and a repair puts back what git says.
        $ treekeeper set /shop workers=99
+       Saved 1 znode in backup 4: `treekeeper restore 4` puts the data back.
        note: /shop is managed: what differs from 7e2d130a2ea5 there is drift, and a later sync undoes it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
@@ -163,6 +164,7 @@ fn the_whole_story() {
            ~ workers = 99 -> 4
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
+       note: 1 znode would be backed up first, since git cannot give the data back
        hint: a plain sync changes none of this, since the cluster is at 7e2d130a2ea5 already: `treekeeper sync --repair` does
        $ treekeeper sync --repair
        ...

@@ -196,9 +196,15 @@ fn an_equal_version_is_not_compared_and_says_so() {
     let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(reported["outcome"], json!("same-version"));
     let output = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&output.stderr), @"hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does");
+    assert_snapshot!(scene.words(&output.stderr), @"
+    note: 2 znodes would be backed up first, since git cannot give the data back
+    hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
+    ");
     scene.configure("repair = true\n");
-    assert_eq!(scene.said(&["plan"]), "", "now a sync does repair it");
+    assert!(
+        !scene.said(&["plan"]).contains("hint"),
+        "now a sync does repair it"
+    );
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
@@ -277,10 +283,14 @@ fn an_edit_of_what_a_commit_manages_is_called_drift() {
     let scene = Scene::synced(FILES);
     scene.session.create("/free", b"{}");
     assert_snapshot!(scene.said(&["set", "/a/c", "x=1"]), @"
+    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
     note: /a is managed: what differs from <first short> there is drift, and a later sync undoes it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    assert_snapshot!(scene.said(&["set", "/free", "x=1"]), @"Done: 0 created, 1 changed, 0 deleted in 1 transaction.");
+    assert_snapshot!(scene.said(&["set", "/free", "x=1"]), @"
+    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
+    Done: 0 created, 1 changed, 0 deleted in 1 transaction.
+    ");
     let unchanged = scene.said(&["set", "/a/c", "x=1"]);
     assert!(!unchanged.contains("drift"), "{unchanged}");
 }

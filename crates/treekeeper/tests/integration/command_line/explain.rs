@@ -158,6 +158,9 @@ fn without_a_code_all_are_listed() {
     TK1016  other-hosts              the hosts of this cluster are at another znode than the configured one (exit code 3)
     TK1017  other-cluster            the plan changes the own znodes of another cluster (exit code 3)
     TK1018  missing-hosts            hosts that a sync needs are not there (exit code 4)
+    TK1019  drift                    the sync would overwrite drift (exit code 3)
+    TK1020  no-backup                the daemon cannot back up what it would overwrite (exit code 3)
+    TK1021  before-sync              a command of the configuration refused the plan (exit code 3)
     TK1101  outcome-unknown          nobody could find out whether it was applied (exit code 8)
     TK1102  session-lost             the ZooKeeper session was lost
     TK1103  unreachable              no ZooKeeper server could be reached in time
@@ -224,9 +227,9 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
     error: there is no code or name `not-convergd`
     hint: perhaps `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1015` (not-taken-over) or `treekeeper explain TK0214` (not-json); `treekeeper explain` lists them all
     ");
-    assert_snapshot!(said(&["explain", "TK0199"]), @r"
+    assert_snapshot!(said(&["explain", "TK0199"]), @"
     error: there is no code or name `TK0199`
-    hint: perhaps `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK0101` (unrecognized-line) or `treekeeper explain TK0102` (bad-link); `treekeeper explain` lists them all
+    hint: perhaps `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line); `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "\u{1b}[31mxyz"]), @r"
     error: there is no code or name `\u{1b}[31mxyz`
@@ -252,6 +255,9 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1015  not-taken-over    the first sync of a top-level znode would delete what no file names (exit code 3)
     TK1016  other-hosts       the hosts of this cluster are at another znode than the configured one (exit code 3)
     TK1017  other-cluster     the plan changes the own znodes of another cluster (exit code 3)
+    TK1019  drift             the sync would overwrite drift (exit code 3)
+    TK1020  no-backup         the daemon cannot back up what it would overwrite (exit code 3)
+    TK1021  before-sync       a command of the configuration refused the plan (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: wrong usage");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

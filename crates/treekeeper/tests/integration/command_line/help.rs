@@ -35,9 +35,9 @@ fn the_help_of_the_program() {
       resume       End a stop or a pause: put a version back
       pause        Set the version of /hosts to False: hosts hold; the next sync does not wait for hosts
                    to converge, and ends the pause
-      history      Show the last deployments, newest first: commit, when, by whom, how many znodes,
-                   kind, duration
+      history      Show the last deployments, heals and edits, newest first
       rollback     Go back to an earlier commit and stay there: the cluster is pinned until `unpin`
+      restore      Put back the znodes that a sync, heal or edit overwrote and backed up
       unpin        Lift a pin: the next sync deploys the newest commit again
       lock         Show the cluster lock, and remove a holder that hangs
       validate     Check tree files offline, and report every error
@@ -101,8 +101,19 @@ fn the_help_of_sync() {
           --repair
               Repair drift: also plan when the version is equal already
 
+          --no-backup
+              Overwrite drift without backing it up; with --server, for admins only
+
           --revision <REV>
               Sync this commit, tag or branch instead of the branch's tip
+
+          --on-drift <MODE>
+              What a sync does with drift [default: `on_drift` in the configuration]
+
+              Possible values:
+              - overwrite: Make the whole tree match the commit, after backing the drift up
+              - keep:      Write only the znodes that the commit changed
+              - refuse:    Exit with 3 instead of overwriting any drift
 
           --lock-wait <DURATION>
               Wait up to this long for the lock, such as 30s or 5min

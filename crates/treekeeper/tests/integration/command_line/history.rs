@@ -133,10 +133,11 @@ fn a_history_that_was_rewritten() {
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    note: 1 znode would be backed up first, since git cannot give the data back
     A sync would be refused now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
@@ -146,6 +147,7 @@ fn a_history_that_was_rewritten() {
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
     ~ /a
     Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -238,6 +240,7 @@ fn another_repository() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
     ~ /a
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");

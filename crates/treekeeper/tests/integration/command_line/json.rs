@@ -73,6 +73,8 @@ const STORY: &[(&str, i32, &str)] = &[
     ("plan", 0, "import more.zk"),
     ("invalid", 1, "import wrong.zk"),
     ("status", 0, "status"),
+    ("plan", 0, "restore 2 --dry-run"),
+    ("error", 1, "restore 99"),
     ("history", 0, "history"),
     ("history-show", 0, "history show 1"),
     ("error", 1, "history show 99"),

@@ -180,6 +180,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
+    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
     - /a/b/d
     - /a/b/d/old
     - /a/b/persistent
@@ -254,6 +255,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing d.zk
+    Saved 2 znodes in backup 3: `treekeeper restore 3` puts the data back.
     - /b
     - /b/c
     Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction.
@@ -307,12 +309,14 @@ fn drift_stays_until_it_is_repaired() {
         + n = 2
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    note: 2 znodes would be backed up first, since git cannot give the data back
     hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
     ");
     assert_snapshot!(scene.said(&["sync", "--repair"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
+    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
     ~ /a
     + /a/c
     - /a/extra
@@ -354,6 +358,7 @@ fn bystanders_keep_their_counters() {
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zkx
+    Saved 1 znode in backup 1: `treekeeper restore 1` puts the data back.
     ~ /a
     + /a/new
     Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction.

@@ -156,7 +156,8 @@ fn quiet_prints_errors_only() {
     ");
     assert_eq!(scene.said(&["-q", "resume"]), "");
     assert_eq!(scene.said(&["-q", "pause"]), "");
-    assert_eq!(scene.said(&["-q", "set", "/a", "n=3"]), "");
+    // The number of a backup is the way back, so it is always printed.
+    assert_snapshot!(scene.said(&["-q", "set", "/a", "n=3"]), @"Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.");
 }
 
 #[test]

@@ -72,10 +72,7 @@ fn hints(paths: &[String]) -> ExpectedChildren {
 }
 
 fn below(root: &str) -> Scope {
-    Scope {
-        subtrees: vec![ZnodePath::parse(root).expect("a path")],
-        nodes: Vec::new(),
-    }
+    Scope::new(vec![ZnodePath::parse(root).expect("a path")], Vec::new())
 }
 
 #[test]
@@ -94,10 +91,10 @@ fn both_ways_of_reading_give_one_tree() {
     }
     other_client.create_ephemeral("/a/0/mine", b"here");
     let path = |text: &str| ZnodePath::parse(text).expect("a path");
-    let scope = Scope {
-        subtrees: vec![path("/a"), path("/absent")],
-        nodes: vec![path("/b/1/2"), path("/b/none")],
-    };
+    let scope = Scope::new(
+        vec![path("/a"), path("/absent")],
+        vec![path("/b/1/2"), path("/b/none")],
+    );
     let batched = reported(&read(&connect, ReadMethod::Batched, &scope));
     let single = reported(&read(&connect, ReadMethod::Single, &scope));
     assert_eq!(batched, single);

@@ -103,7 +103,8 @@ fn the_history_shows_every_deployment_newest_first() {
       "from": "<first>",
       "inverse": 64,
       "kind": "sync",
-      "number": 2
+      "number": 2,
+      "saved": 0
     }
     "#);
     assert_eq!(reported["deployments"][1]["from"], "initial");
@@ -127,7 +128,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
     scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
     assert_eq!(entries(&scene).len(), 2);
     scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @"3 <second short> TIME repair +0 ~1 -0 MACHINE");
+    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE");
 }
 
 #[test]

@@ -165,9 +165,9 @@ const MEET_NO_SECRET: [&str; 14] = [
     "help",
 ];
 /// The commands that are tested here.
-const LOOKED_AT: [&str; 16] = [
+const LOOKED_AT: [&str; 17] = [
     "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate", "import", "set",
-    "blame", "diff", "doctor", "config", "serve",
+    "blame", "diff", "doctor", "config", "serve", "restore",
 ];
 
 #[test]

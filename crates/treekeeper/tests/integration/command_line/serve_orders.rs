@@ -116,9 +116,12 @@ fn people_without_zookeeper_ask_the_daemon() {
     drift     none
     ");
     desk.session.set("/app", b"{\"n\":7}");
-    for command in ["plan", "diff"] {
-        let shown = run(&[command, "--exit-code"], 2);
-        assert!(shown.contains("~ n = 7 -> 1\n"), "{shown}");
+    for (command, status, line) in [
+        ("plan", 0, "drift is kept at /app\n"),
+        ("diff", 2, "~ n = 7 -> 1\n"),
+    ] {
+        let shown = run(&[command, "--exit-code"], status);
+        assert!(shown.contains(line), "{shown}");
         assert!(shown.contains("\nAs of transaction 0x"), "{shown}");
     }
     assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"Stop (fire): ALL STOP: no host deploys and no sync runs.");

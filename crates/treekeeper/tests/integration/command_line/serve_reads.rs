@@ -73,7 +73,7 @@ fn answers_are_what_commands_print() {
     let daemon = desk.serve(&["--poll", RARELY, "--sync", "manual"]);
     wait("the look", || state(&daemon.1)["state"] == "pending");
     let mut plan = read(&daemon.1, "plan", "plan");
-    let printed = desk.treekeeper.stdout(&["plan", "--json"]);
+    let printed = desk.treekeeper.stdout(&["plan", "--json", "--on-drift", "keep"]);
     let mut printed: Value = serde_json::from_str(&printed).expect("JSON");
     assert!(
         plan.as_object_mut()

@@ -8,6 +8,7 @@
 // A broken law must end the test, in helpers as well.
 #![allow(clippy::unwrap_used)]
 
+mod sharing;
 mod world;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ fn seeds() -> Vec<u64> {
 fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
     let mut text = String::new();
     let saving = Saving {
+        on_drift: case.on_drift,
         treekeeper: "0",
         at: "then",
         by: "a test",
@@ -158,7 +160,14 @@ fn play(seed: u64, repository: &Repository, met: &mut Met) {
     }
     met.applied += 1;
     met.in_batches += usize::from(applied.transactions > 1);
-    assert!(applied.warnings.is_empty(), "{}{}", reported(&applied), context());
+    // An ACL on our own nodes may forbid the backup.
+    let mut warnings = applied.warnings.iter();
+    assert!(
+        warnings.all(|it| it.contains("backup cannot be written")),
+        "{}{}",
+        reported(&applied),
+        context()
+    );
     assert_ne!(cluster.is_as_desired(&case), Some(false), "{}", context());
     // `status` and the drift check plan the deployed commit again.
     let drift = cluster.plan(&case, Mode::Plan);

@@ -15,8 +15,8 @@ use treekeeper::zk::SessionOptions;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::{Grants, Intent, Overlay};
-use treekeeper_core::operation::{Context, Mode, Operation, Receipt, SyncOptions, Wanted};
+use treekeeper_core::model::{Grants, Intent, OnDrift, Overlay, Ownership};
+use treekeeper_core::operation::{BackupRules, Context, Mode, Operation, Receipt, SyncOptions, Wanted};
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
@@ -39,8 +39,10 @@ pub struct Case {
     pub overlay: Overlay,
     /// `--prune-roots`.
     pub prune_roots: bool,
+    pub on_drift: OnDrift,
+    pub ownership: Ownership,
     /// What an earlier commit said, if one was synced.
-    earlier: Option<Nodes>,
+    pub earlier: Option<Nodes>,
     /// What was then edited by hand.
     edits: Vec<Edit>,
     /// Nodes and the permissions left to everyone.
@@ -171,6 +173,8 @@ impl Case {
             desired,
             overlay: random.pick(&[Overlay::Merge, Overlay::Replace]),
             prune_roots: random.happens(50),
+            on_drift: OnDrift::Overwrite,
+            ownership: Ownership::default(),
             earlier,
             edits,
             acls,
@@ -320,6 +324,8 @@ impl<'a> Cluster<'a> {
 
     fn context(&self, operations_max: usize, budget: usize) -> Context {
         Context {
+            backup: BackupRules::default(),
+            before_sync: Vec::new(),
             sync_id: uuid::Uuid::new_v4().simple().to_string(),
             actor: "a test".to_owned(),
             lock_wait: Duration::ZERO,
@@ -385,6 +391,12 @@ impl<'a> Cluster<'a> {
         tree_of(&self.freeze())
     }
 
+    /// Returns the properties of a node; `None` if it is absent or can't be read.
+    pub fn properties(&self, path: &str) -> Option<Map<String, Value>> {
+        let (data, _) = wait(self.other_client.client().get_data(path)).ok()?;
+        Some(serde_json::from_slice(&data).unwrap_or_default())
+    }
+
     /// Returns whether the live tree is as the files say, except for ephemeral nodes and their ancestors;
     /// `None` if a node can't be read.
     pub fn is_as_desired(&self, case: &Case) -> Option<bool> {
@@ -441,8 +453,10 @@ fn options(case: &Case, mode: Mode) -> SyncOptions {
             lock: LockStyle::Zktools,
         },
         wanted: Wanted::Named,
+        on_drift: case.on_drift,
         rules: Rules {
             overlay: case.overlay,
+            ownership: case.ownership.clone(),
             ..Rules::default()
         },
         ..SyncOptions::default()

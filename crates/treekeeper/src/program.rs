@@ -1,12 +1,13 @@
 //! Runs programs that the operator's configuration names: no shell, a few environment variables, a deadline.
 
 use std::io;
+use std::os::fd::OwnedFd;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, ChildStderr, Command};
 
 /// What a program gets of our environment; other variables may hold secrets.
 const PASSED: [&str; 7] = ["PATH", "HOME", "USER", "LOGNAME", "LANG", "TZ", "TMPDIR"];
@@ -27,6 +28,8 @@ pub enum ProgramError {
         status: ExitStatus,
         /// The last line of its errors, which may be empty.
         last_line: String,
+        /// The end of what was kept of its output.
+        output: String,
     },
     #[error("took longer than {} s", .0.as_secs())]
     TooLong(Duration),
@@ -37,12 +40,35 @@ pub enum ProgramError {
 /// # Errors
 /// Whatever is not a success. No program at all is one.
 pub async fn run(words: &[String], input: &[u8], timeout: Duration) -> Result<(), ProgramError> {
+    run_with(words, input, timeout, |_| Ok(Stdio::null())).await
+}
+
+/// Runs a program like [`run`], and keeps its standard output together with its errors.
+///
+/// # Errors
+/// See [`run`].
+pub async fn run_keeping_output(
+    words: &[String],
+    input: &[u8],
+    timeout: Duration,
+) -> Result<(), ProgramError> {
+    run_with(words, input, timeout, |errors| Ok(errors.try_clone()?.into())).await
+}
+
+async fn run_with(
+    words: &[String],
+    input: &[u8],
+    timeout: Duration,
+    stdout: fn(&io::PipeWriter) -> io::Result<Stdio>,
+) -> Result<(), ProgramError> {
     let Some((program, arguments)) = words.split_first() else {
         return Ok(());
     };
     let passed = PASSED
         .iter()
         .filter_map(|name| Some((*name, std::env::var_os(name)?)));
+    let (errors, stderr) = io::pipe().map_err(ProgramError::NotStarted)?;
+    let errors = ChildStderr::from_std(OwnedFd::from(errors).into()).map_err(ProgramError::NotStarted)?;
     let child = Command::new(program)
         .args(arguments)
         .env_clear()
@@ -50,12 +76,12 @@ pub async fn run(words: &[String], input: &[u8], timeout: Duration) -> Result<()
         .process_group(0)
         .kill_on_drop(true)
         .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
+        .stdout(stdout(&stderr).map_err(ProgramError::NotStarted)?)
+        .stderr(stderr)
         .spawn()
         .map_err(ProgramError::NotStarted)?;
     let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-    match tokio::time::timeout(timeout, end_of(child, input)).await {
+    match tokio::time::timeout(timeout, end_of(child, input, errors)).await {
         Ok(Ok((status, _))) if status.success() => Ok(()),
         Ok(Ok((status, errors))) => Err(ProgramError::Failed {
             status,
@@ -64,6 +90,7 @@ pub async fn run(words: &[String], input: &[u8], timeout: Duration) -> Result<()
                 .next_back()
                 .unwrap_or_default()
                 .to_owned(),
+            output: String::from_utf8_lossy(&errors).into_owned(),
         }),
         Ok(Err(error)) => Err(ProgramError::Lost(error)),
         Err(_) => {
@@ -76,8 +103,12 @@ pub async fn run(words: &[String], input: &[u8], timeout: Duration) -> Result<()
 }
 
 /// Passes the input on and waits for the end; returns the last errors, too.
-async fn end_of(mut child: Child, input: &[u8]) -> io::Result<(ExitStatus, Vec<u8>)> {
-    let (stdin, mut stderr) = (child.stdin.take(), child.stderr.take());
+async fn end_of(
+    mut child: Child,
+    input: &[u8],
+    mut stderr: ChildStderr,
+) -> io::Result<(ExitStatus, Vec<u8>)> {
+    let stdin = child.stdin.take();
     let mut errors = Vec::new();
     let status = {
         let write = async {
@@ -87,7 +118,7 @@ async fn end_of(mut child: Child, input: &[u8]) -> io::Result<(ExitStatus, Vec<u
             }
         };
         let read = async {
-            keep_end(stderr.as_mut(), &mut errors).await;
+            keep_end(&mut stderr, &mut errors).await;
             // Only the end of the program counts.
             std::future::pending::<()>().await;
         };
@@ -100,13 +131,12 @@ async fn end_of(mut child: Child, input: &[u8]) -> io::Result<(ExitStatus, Vec<u
             () = read => unreachable!("reading never ends the wait"),
         }
     };
-    let _ = tokio::time::timeout(LAST_WORDS, keep_end(stderr.as_mut(), &mut errors)).await;
+    let _ = tokio::time::timeout(LAST_WORDS, keep_end(&mut stderr, &mut errors)).await;
     Ok((status, errors))
 }
 
 /// Reads to the end, and keeps the last bytes.
-async fn keep_end(from: Option<&mut (impl AsyncRead + Unpin)>, kept: &mut Vec<u8>) {
-    let Some(from) = from else { return };
+async fn keep_end(from: &mut ChildStderr, kept: &mut Vec<u8>) {
     let mut chunk = [0; ERRORS_BYTES_MAX];
     while let Ok(length @ 1..) = from.read(&mut chunk).await {
         kept.extend_from_slice(&chunk[..length]);
@@ -124,7 +154,9 @@ mod tests {
         let runtime = runtime.expect("a runtime can be built");
         match runtime.block_on(run(&words, b"input", timeout)) {
             Ok(()) => "well".to_owned(),
-            Err(ProgramError::Failed { status, last_line }) => format!("{status}: {last_line}"),
+            Err(ProgramError::Failed {
+                status, last_line, ..
+            }) => format!("{status}: {last_line}"),
             Err(error) => error.to_string(),
         }
     }

@@ -1,0 +1,315 @@
+//! Backs up what a plan overwrites that git cannot give back (docs/internals/protocol.md, "Backups").
+//!
+//! The backup is part of the plan's transaction if both fit into one, and otherwise is written ahead of it. The plan
+//! expects the data versions that were saved, so nothing else can be overwritten.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::saving::{Backup, Store, Unsaved};
+use super::transaction::op_bytes;
+use super::{CommitAnswer, Commitment, Op, OpFault, Operation, Request, Stage, Transaction};
+use crate::gate::Blocker;
+use crate::model::acl::Acl;
+use crate::model::backup::{self, BACKUPS_PATH, Original, Part, PartName};
+use crate::model::{LiveTree, ZnodePath, Zxid};
+use crate::plan::{self, Change, Commits, Plan, Wire};
+
+/// The bytes of a part; less where batches are smaller.
+const PART_BYTES_MAX: usize = 48_000;
+const PART_BYTES_MIN: usize = 256;
+
+/// How far the backup of an operation is.
+#[derive(Debug, Default)]
+pub(super) struct BackingUp {
+    /// What the plan at hand overwrites that is saved nowhere yet, each with the transaction that created it and the
+    /// one that last wrote it.
+    wanted: Vec<(Original, Zxid, Zxid)>,
+    /// What was written ahead for earlier plans of this operation.
+    saved: BTreeSet<(ZnodePath, Zxid)>,
+    /// The parts of those; any later one is left over from a write that was not confirmed.
+    parts: usize,
+    /// The number of parts once the writes at hand have landed.
+    parts_after: usize,
+    /// The writes that back `wanted` up, and the ACLs of what they create.
+    pub ops: Vec<Op>,
+    pub acls: BTreeMap<ZnodePath, Acl>,
+    /// Why nothing more can be saved.
+    refusal: Option<Unsaved>,
+}
+
+impl Operation {
+    /// Notes what a plan overwrites that no earlier commit has.
+    pub(super) fn note_overwritten(&mut self, plan: &Plan, live: &LiveTree) {
+        self.backup.ops.clear();
+        // A snapshot has hashes in place of values.
+        if self.redaction.is_some() || self.options.is_comparison {
+            return;
+        }
+        let earlier = &self.earlier_trees();
+        let commits = self.files.desired.as_ref().map(|new| Commits { new, earlier });
+        let overwritten = plan.changes[plan.counts().create..].iter().filter_map(|change| {
+            let (path, data) = (change.path(), plan::overwritten(change, live)?);
+            if commits.is_some_and(|commits| commits.have(path, data)) {
+                return None;
+            }
+            let node = live.content(live.find(path)?);
+            let original = Original {
+                path: path.clone(),
+                data: data.clone(),
+                acl: Acl::default(),
+                is_deleted: matches!(change, Change::Delete { .. }),
+            };
+            let is_saved = self.backup.saved.contains(&(path.clone(), node.mzxid));
+            (!is_saved).then_some((original, node.czxid, node.mzxid))
+        });
+        self.backup.wanted = overwritten.collect();
+    }
+
+    /// Returns why what the plan at hand overwrites cannot be saved, as far as that is known without the servers.
+    fn unsaved(&self) -> Option<Unsaved> {
+        let (rules, wanted) = (self.context.backup, &self.backup.wanted);
+        let bytes = wanted
+            .iter()
+            .map(|(it, ..)| it.data.len() + it.path.as_str().len());
+        let is_small = bytes.sum::<usize>() <= rules.bytes_max;
+        let fits = || backup::evicted(&BTreeSet::new(), &self.parts(0), rules.bytes_max).is_some();
+        match () {
+            () if wanted.is_empty() => None,
+            () if rules.bytes_max == 0 => Some(Unsaved::Off),
+            () if rules.is_declined => Some(Unsaved::Declined),
+            () if !is_small || !fits() => Some(Unsaved::TooLarge(rules.bytes_max)),
+            () => self.backup.refusal.clone(),
+        }
+    }
+
+    /// Says in the receipt what becomes of what the plan overwrites; returns why that forbids the plan.
+    pub(super) fn judge_backup(&mut self) -> Option<Blocker> {
+        let (znodes, unsaved) = (self.backup.wanted.len(), self.unsaved());
+        let saved = self.backup.saved.len();
+        self.receipt.backup = (znodes + saved > 0).then(|| Backup {
+            number: self.attempt.number.filter(|_| saved > 0),
+            znodes: saved + if unsaved.is_none() { znodes } else { 0 },
+            not_saved: unsaved.as_ref().map_or(0, |_| znodes),
+            reason: unsaved.clone(),
+        });
+        let blocks = |why: &Unsaved| self.context.backup.is_required && why.is_failure();
+        unsaved.filter(blocks).map(|why| Blocker::NoBackup {
+            znodes,
+            why: why.to_string(),
+        })
+    }
+
+    /// Reads what the backup needs, or sends the plan if there is none to make.
+    pub(super) fn back_up(&mut self) -> Request {
+        if self.backup.wanted.is_empty() || self.unsaved().is_some() {
+            return self.send_plan();
+        }
+        let paths = self
+            .backup
+            .wanted
+            .iter()
+            .map(|(it, ..)| it.path.clone())
+            .collect();
+        self.ask(Stage::ReadingStore, Request::ReadStore(paths))
+    }
+
+    fn parts(&self, number: u64) -> Vec<Part> {
+        let originals: Vec<Original> = self.backup.wanted.iter().map(|(it, ..)| it.clone()).collect();
+        let part_bytes = self.context.batch_limits.batch_bytes_max / 4 * 3;
+        let part_bytes = part_bytes.clamp(PART_BYTES_MIN, PART_BYTES_MAX);
+        backup::lay_out(number, self.backup.parts, &originals, part_bytes)
+    }
+
+    /// Takes what the store holds and the ACLs of the originals, and makes the writes of the backup.
+    pub(super) fn store_read(&mut self, store: Result<Store, String>) -> Request {
+        let mut store = match store {
+            Ok(store) => store,
+            Err(why) => return self.cannot_back_up(Unsaved::Unwritable(why)),
+        };
+        for (place, found) in std::mem::take(&mut store.acls).into_iter().enumerate() {
+            let (original, czxid, _) = &mut self.backup.wanted[place];
+            match found {
+                Some((acl, created)) if created == *czxid => original.acl = acl,
+                _ => {
+                    let path = original.path.clone();
+                    return self
+                        .overtaken(path.as_str())
+                        .unwrap_or_else(|| self.read_in_lock());
+                }
+            }
+        }
+        let numbers = store.parts.iter().flatten().map(|name| name.number);
+        let Some(number) = self.take_number(numbers, store.has_own_root) else {
+            return self.cannot_back_up(Unsaved::Unwritable("the history may not be read".to_owned()));
+        };
+        let is_leftover = |name: &PartName| name.number == number && name.part >= self.backup.parts;
+        let (leftovers, stored): (BTreeSet<_>, BTreeSet<_>) =
+            store.parts.iter().flatten().copied().partition(is_leftover);
+        let (parts, bytes_max) = (self.parts(number), self.context.backup.bytes_max);
+        let Some(evicted) = backup::evicted(&stored, &parts, bytes_max) else {
+            return self.cannot_back_up(Unsaved::TooLarge(bytes_max));
+        };
+        let directory = store.parts.is_none().then(|| Op::create_empty(BACKUPS_PATH));
+        let deletes = leftovers
+            .iter()
+            .chain(&evicted)
+            .map(|name| Op::delete_any(name.path()));
+        self.backup.ops = directory.into_iter().chain(deletes).collect();
+        self.backup.parts_after = self.backup.parts + parts.len();
+        self.backup.acls.clear();
+        for Part { name, data, acl } in parts {
+            self.backup.acls.extend(acl.map(|acl| (name.path(), acl)));
+            self.backup.ops.push(Op::Create(name.path(), data));
+        }
+        self.send_plan()
+    }
+
+    /// Goes on without a backup, where that is allowed.
+    fn cannot_back_up(&mut self, why: Unsaved) -> Request {
+        self.backup.refusal = Some(why);
+        self.backup.ops.clear();
+        match self.judge_backup() {
+            Some(blocker) => self.refuse(vec![blocker]),
+            None => self.send_plan(),
+        }
+    }
+
+    /// Returns the bytes that an operation takes in a request, with the ACL of what it creates.
+    pub(super) fn bytes_on_wire(&self, op: &Op) -> usize {
+        let wire = &self.context.batch_limits.wire;
+        let acl = match (op, self.backup.acls.get(op.path())) {
+            (_, Some(acl)) => Wire::acl_bytes(acl.0.iter().map(|it| (it.scheme.as_str(), it.id.as_str()))),
+            (Op::Create(..), None) => wire.acl_bytes,
+            _ => 0,
+        };
+        op_bytes(op) + acl + wire.chroot_bytes
+    }
+
+    /// Returns whether the backup is small enough to share a transaction with the plan.
+    pub(super) fn is_backup_small(&self) -> bool {
+        let (limits, ops) = (&self.context.batch_limits, &self.backup.ops);
+        let bytes: usize = ops.iter().map(|op| self.bytes_on_wire(op)).sum();
+        bytes <= limits.batch_bytes_max && ops.len() <= limits.batch_operations_max / 2
+    }
+
+    /// Writes the backup in transactions of its own, after an entry that reserves its number.
+    pub(super) fn write_ahead(&mut self) -> Request {
+        let ops = [self.reserving_ops(), std::mem::take(&mut self.backup.ops)].concat();
+        self.send_own(Stage::BackingUp, ops)
+    }
+
+    /// Sends writes of our own znodes, in order, in fenced transactions the size of batches.
+    fn send_own(&mut self, stage: Stage, ops: Vec<Op>) -> Request {
+        let limits = &self.context.batch_limits;
+        let fence = super::commitment::fence(&self.candidates);
+        let fence_bytes = Wire::REQUEST + fence.iter().map(|op| self.bytes_on_wire(op)).sum::<usize>();
+        let (mut transactions, mut bytes) = (Vec::<Transaction>::new(), 0);
+        for op in ops {
+            let size = self.bytes_on_wire(&op);
+            bytes += size;
+            let has_room = |last: &&mut Transaction| {
+                bytes <= limits.batch_bytes_max && fence.len() + last.tail.len() < limits.batch_operations_max
+            };
+            match transactions.last_mut().filter(has_room) {
+                Some(last) => last.tail.push(op),
+                None => {
+                    bytes = fence_bytes + size;
+                    transactions.push(Transaction {
+                        head: Vec::new(),
+                        changes: 0..0,
+                        tail: vec![op],
+                    });
+                }
+            }
+        }
+        let commitment = Commitment::fenced(&self.candidates, &Arc::default(), transactions, 1);
+        let commitment = Arc::new(commitment.with_acls(self.backup.acls.clone()));
+        self.attempt.commitment = Some(Arc::clone(&commitment));
+        self.ask(stage, Request::Commit(commitment))
+    }
+
+    /// Takes what became of the backup that was written ahead, or of the removal of one that was refused halfway.
+    pub(super) fn backed_up(&mut self, answer: CommitAnswer) -> Request {
+        let sent = self.attempt.commitment.take();
+        match answer {
+            CommitAnswer::Halted { .. } => self.fail(super::Failure::interrupted()),
+            CommitAnswer::Unknown(_) => self.ask(Stage::AwaitingBarrier, Request::Barrier),
+            CommitAnswer::Rejected {
+                operation: Some(operation),
+                cause: OpFault::NoNode | OpFault::BadVersion,
+                ..
+            } if operation < self.candidates.len() => self.lock_lost(),
+            _ if self.stage == Stage::Discarding => self.read_in_lock(),
+            CommitAnswer::Applied { .. } => {
+                self.note_reserved();
+                self.note_saved();
+                self.send_plan()
+            }
+            CommitAnswer::Rejected {
+                transaction, cause, ..
+            } => {
+                self.backup.refusal = Some(Unsaved::Unwritable(cause.to_string()));
+                let landed = sent.iter().flat_map(|sent| &sent.transactions()[..transaction]);
+                let created = landed
+                    .flat_map(|it| &it.tail)
+                    .filter(|op| matches!(op, Op::Create(..)));
+                let leaves = created.map(Op::path).filter(|path| path.names().count() == 3);
+                let mut deletes: Vec<Op> = leaves.cloned().map(Op::delete_any).collect();
+                deletes.reverse();
+                match deletes.is_empty() {
+                    true => self.read_in_lock(),
+                    false => self.send_own(Stage::Discarding, deletes),
+                }
+            }
+        }
+    }
+
+    /// Notes that the backup at hand is in the store.
+    fn note_saved(&mut self) {
+        let wanted = std::mem::take(&mut self.backup.wanted).into_iter();
+        self.backup
+            .saved
+            .extend(wanted.map(|(it, _, mzxid)| (it.path, mzxid)));
+        self.backup.parts = self.backup.parts_after;
+        self.backup.ops.clear();
+        self.judge_backup();
+    }
+
+    /// Notes that the plan was applied, and with it a backup in its transaction.
+    pub(super) fn note_applied_backup(&mut self) {
+        if !self.backup.ops.is_empty() {
+            self.note_saved();
+        }
+    }
+
+    /// Returns how many znodes the backup holds once the plan is applied.
+    pub(super) fn znodes_saved(&self) -> usize {
+        self.receipt.backup.as_ref().map_or(0, |backup| backup.znodes)
+    }
+
+    /// Returns whether the server refused a write of the backup or of its entry, which is then left out.
+    pub(super) fn is_backup_refused(&mut self, place: &ZnodePath, cause: &OpFault) -> bool {
+        let is_ours = self.is_unrecordable(place) || place.is_within(&ZnodePath::fixed(BACKUPS_PATH));
+        if is_ours && !self.backup.ops.is_empty() {
+            self.backup.refusal = Some(Unsaved::Unwritable(cause.to_string()));
+        }
+        is_ours
+    }
+
+    /// Adds to the receipt what was, or would be, overwritten without a backup.
+    pub(super) fn report_unsaved(&mut self) {
+        let may_have_written =
+            self.attempt.progress.is_some() || matches!(self.receipt.outcome, super::Outcome::Unknown(_));
+        let counts = self.receipt.outcome.is_success() || may_have_written;
+        let backup = self.receipt.backup.take();
+        self.receipt.backup = backup.filter(|backup| backup.number.is_some() || counts);
+        let sentence = self
+            .receipt
+            .backup
+            .as_ref()
+            .filter(|_| counts)
+            .and_then(Backup::warning);
+        self.receipt.warnings.extend(sentence);
+    }
+}

@@ -1,0 +1,82 @@
+//! What a sync does about drift (`on_drift`), and what it overwrites that git cannot give back.
+
+use super::{Goal, Mode, Operation};
+use crate::gate::Blocker;
+use crate::model::{DesiredTree, LiveTree, OnDrift, ZnodePath};
+use crate::plan::{Commits, Origins, Plan};
+
+impl Operation {
+    /// Returns the target's tree as it is compared with the live one.
+    pub(super) fn planned_tree(&self, desired: &DesiredTree) -> DesiredTree {
+        self.comparable(&self.with_left_ownership(desired))
+    }
+
+    /// Returns a tree under the redaction that the live tree was read with, if any.
+    pub(super) fn comparable(&self, tree: &DesiredTree) -> DesiredTree {
+        let redacted = self.redaction.as_ref().map(|redaction| redaction.over_tree(tree));
+        redacted.unwrap_or_else(|| tree.clone())
+    }
+
+    /// Takes out of a plan the drift that is to stay, and marks the drift that it still overwrites.
+    pub(super) fn settle_drift(&self, plan: &mut Plan, live: &LiveTree) {
+        let (Goal::Sync, Some(desired)) = (&self.goal, &self.files.desired) else {
+            return;
+        };
+        let options = &self.options;
+        if options.reverts.is_none() && options.on_drift == OnDrift::Overwrite && options.held.is_empty() {
+            return;
+        }
+        let (desired, earlier) = (&self.planned_tree(desired), self.earlier_trees());
+        let commits = Commits {
+            new: desired,
+            earlier: &earlier,
+        };
+        let keeps = options.on_drift == OnDrift::Keep;
+        if let Some(marks) = &options.reverts {
+            plan.revert_only(marks);
+        } else if !earlier.is_empty() && (keeps || !options.held.is_empty()) {
+            let is_held = |path: &ZnodePath| keeps || options.held.iter().any(|held| path.is_within(held));
+            plan.keep_drift(|path| is_held(path) && !commits.change(path));
+        }
+        plan.discount_left(desired);
+        if options.reverts.is_none() {
+            let drifted = plan
+                .changes
+                .iter()
+                .filter(|change| commits.is_drift(change, live));
+            let drifted = drifted.map(|change| change.path().clone());
+            plan.conflicts = drifted.filter(|path| keeps || commits.change(path)).collect();
+        }
+    }
+
+    /// Returns why a plan may not be applied under `on_drift = "refuse"`.
+    pub(super) fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
+        let new = self
+            .files
+            .desired
+            .as_ref()
+            .filter(|_| self.options.on_drift == OnDrift::Refuse)?;
+        if self.options.mode == Mode::Plan && self.ends_at_once() {
+            return None;
+        }
+        let (new, earlier) = (&self.planned_tree(new), &self.earlier_trees());
+        let commits = Commits { new, earlier };
+        let changes = plan.for_reading().map(|(_, change)| change);
+        let drifted = changes.filter(|change| commits.is_drift(change, live));
+        let drifted: Vec<ZnodePath> = drifted.map(|change| change.path().clone()).collect();
+        (!drifted.is_empty()).then_some(Blocker::Drift(drifted))
+    }
+
+    /// Returns where the changes of a plan that is only shown come from, if that is known.
+    pub(super) fn origins(&self, plan: &Plan) -> Option<Origins> {
+        // Files that are read in another way can't be compared with what was deployed.
+        let is_shown = matches!(self.goal, Goal::Sync) && self.options.mode != Mode::Apply;
+        if !is_shown || plan.is_empty() || self.cluster.state.is_applying() || self.is_other_meaning() {
+            return None;
+        }
+        if self.cluster.deployed()? == self.target().revision {
+            return Some(Origins::of_deployed(plan));
+        }
+        Some(Origins::of(plan, &self.comparable(self.deployed_tree()?)))
+    }
+}

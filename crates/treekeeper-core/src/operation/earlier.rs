@@ -1,0 +1,255 @@
+//! The commits that the live tree was deployed from: they tell drift from a commit's changes, show which protected
+//! znodes belong to others, and have an ownership that a rollback honors.
+//!
+//! They are read only where a plan needs them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Failure, FailureKind, Goal, Mode, Operation, Request, Scope, Stage, Wanted};
+use crate::gate::Relation;
+use crate::layer;
+use crate::model::cluster::{LeftCommits, Phase};
+use crate::model::protect::Protection;
+use crate::model::{DesiredTree, Intent, LiveTree, OnDrift, Ownership, Revision};
+use crate::plan::{self, Plan, Protections, TreeDigest};
+use crate::treefile::SourceFile;
+
+/// The most commits that the state remembers as interrupted, and as left by rollbacks.
+const REMEMBERED_MAX: usize = 8;
+
+/// What is known of earlier commits.
+#[derive(Debug, Default)]
+pub(super) struct Earlier {
+    /// `None` for a commit that cannot be read.
+    trees: BTreeMap<Revision, Option<Arc<DesiredTree>>>,
+    /// The commit that is being read, and the live tree that waits for it, if that was observed already.
+    asked: Option<(Revision, Option<Box<LiveTree>>)>,
+}
+
+impl Operation {
+    /// Returns the tree of a commit that was read, or is the target.
+    fn tree_of(&self, revision: &Revision) -> Option<&Arc<DesiredTree>> {
+        match *revision == self.target().revision {
+            true => self.files.desired.as_ref(),
+            false => self.earlier.trees.get(revision)?.as_ref(),
+        }
+    }
+
+    /// Returns the tree of the deployed commit, if it was read.
+    pub(super) fn deployed_tree(&self) -> Option<&Arc<DesiredTree>> {
+        self.tree_of(&self.cluster.deployed()?)
+    }
+
+    fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
+        let is_unread = |it: &Revision| *it != self.target().revision && !self.earlier.trees.contains_key(it);
+        revisions.into_iter().find(is_unread)
+    }
+
+    /// Returns the commits whose syncs were interrupted since the last complete one.
+    pub(super) fn interrupted_commits(&self) -> Vec<Revision> {
+        let state = self.cluster.state.state();
+        let applying = state.filter(|state| state.phase == Phase::Applying);
+        let all = applying
+            .iter()
+            .flat_map(|state| state.interrupted.iter().chain(&state.to));
+        let mut distinct = distinct(all.cloned());
+        // One more than is remembered says that some were forgotten.
+        distinct.truncate(REMEMBERED_MAX + 1);
+        distinct
+    }
+
+    /// Returns the commit that `/hosts` names: a syncer that keeps no state may have deployed it.
+    fn named(&self) -> Option<Revision> {
+        self.cluster.version().ok()?.revision()
+    }
+
+    /// Returns the trees that wrote the live one; none if git cannot give all of them back.
+    pub(super) fn earlier_trees(&self) -> Vec<DesiredTree> {
+        let interrupted = self.interrupted_commits();
+        if !matches!(self.goal, Goal::Sync) || self.is_history_lost() || interrupted.len() > REMEMBERED_MAX {
+            return Vec::new();
+        }
+        let needed = [self.deployed_tree()].into_iter();
+        let needed = needed.chain(interrupted.iter().map(|commit| self.tree_of(commit)));
+        let Some(mut trees) = needed.collect::<Option<Vec<_>>>() else {
+            return Vec::new();
+        };
+        let named = self
+            .named()
+            .filter(|named| Some(named) != self.cluster.deployed().as_ref());
+        trees.extend(named.and_then(|named| self.tree_of(&named)));
+        trees.into_iter().map(|tree| self.comparable(tree)).collect()
+    }
+
+    /// Returns whether the deployed commit is gone from the branch, or meant something else; the mirror may still have it.
+    fn is_history_lost(&self) -> bool {
+        let is_lost = match self.target().relation.as_ref().map(|(relation, _)| relation) {
+            None | Some(Relation::Same | Relation::Forward) => false,
+            Some(Relation::Backward) => self.options.wanted == Wanted::Newest,
+            Some(Relation::Diverged) => self.options.policy.intent != Intent::Rollback,
+            Some(Relation::Unknown) => true,
+        };
+        is_lost || self.is_other_meaning()
+    }
+
+    /// Returns what to spare of protected znodes, once it is known what the deployed commit defines.
+    pub(super) fn protections(&self, globs: &[Protection]) -> Option<Protections> {
+        let deployed = match self.cluster.deployed() {
+            _ if globs.is_empty() => return None,
+            Some(_) => Arc::clone(self.deployed_tree()?),
+            None => Arc::new(layer::read(&[], &self.options.rules).0?),
+        };
+        let globs = globs.to_vec();
+        Some(Protections { globs, deployed })
+    }
+
+    /// Returns an earlier commit that must be read before this plan can be judged.
+    pub(super) fn needed_for(&mut self, plan: &Plan, live: &LiveTree) -> Option<Revision> {
+        let options = &self.options;
+        if !matches!(self.goal, Goal::Sync) {
+            return None;
+        }
+        let only_creates = plan.counts().create == plan.changes.len();
+        let overwrites = options.on_drift == OnDrift::Overwrite && options.held.is_empty();
+        let is_plain = plan.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
+        if is_plain && plan.denied.is_empty() {
+            return None;
+        }
+        let deployed = self.cluster.deployed()?;
+        if self.first_unread([deployed.clone()]).is_some()
+            && let Some(tree) = self.proved_deployed(plan, live)
+        {
+            self.earlier.trees.insert(deployed.clone(), Some(Arc::new(tree)));
+        }
+        self.first_unread(
+            [deployed]
+                .into_iter()
+                .chain(self.interrupted_commits())
+                .chain(self.named()),
+        )
+    }
+
+    /// Returns the deployed commit's tree if the live tree has no drift, which the digest in the state proves.
+    ///
+    /// Evaluating a second commit would nearly double the time of a one-shot sync; a daemon has it in memory.
+    fn proved_deployed(&self, plan: &Plan, live: &LiveTree) -> Option<DesiredTree> {
+        let state = self.cluster.state.state()?;
+        // The plan says nothing of what may not be read.
+        let is_partial = self.redaction.is_some() || !plan.denied.is_empty();
+        if self.memory.is_some() || is_partial || state.phase != Phase::Clean {
+            return None;
+        }
+        let recorded = state.commit.as_ref().and(state.tree_sha256.as_ref())?;
+        let undone = plan::undone(self.files.desired.as_ref()?, plan, live)?;
+        let digest = match &self.files.digest {
+            Some(digest) => {
+                digest.force();
+                digest.followed_by(&undone)
+            }
+            None => TreeDigest::of(&undone),
+        };
+        (digest.force() == recorded).then_some(undone)
+    }
+
+    /// Returns the commits that rollbacks have left for the target, the one that this sync leaves included.
+    fn left_commits(&self) -> Vec<Revision> {
+        let (target, deployed) = (&self.target().revision, self.cluster.deployed());
+        let goes_back = self.options.policy.intent == Intent::Rollback;
+        let left = self.cluster.state.state().and_then(|state| state.left.as_ref());
+        let left =
+            left.filter(|left| left.at == *target || (goes_back && Some(&left.at) == deployed.as_ref()));
+        let leaves = deployed
+            .into_iter()
+            .chain(self.interrupted_commits())
+            .filter(|_| goes_back);
+        let all = left.iter().flat_map(|left| left.commits.clone()).chain(leaves);
+        distinct(all.filter(|commit| commit != target))
+    }
+
+    /// Returns a commit whose ownership must be known before the tree is read.
+    pub(super) fn unread_left(&self) -> Option<Revision> {
+        matches!(self.goal, Goal::Sync).then(|| self.first_unread(self.left_commits()))?
+    }
+
+    /// Returns the commits that were left and that leave something to applications which the target does not.
+    fn owners_left(&self) -> Vec<(Revision, &Ownership)> {
+        let own = self.files.desired.as_ref().map(|desired| &desired.ownership);
+        let left = self.left_commits().into_iter().filter_map(|commit| {
+            let ownership = &self.tree_of(&commit)?.ownership;
+            (!ownership.is_empty() && Some(ownership) != own).then_some((commit, ownership))
+        });
+        left.collect()
+    }
+
+    /// Returns the target's tree with the ownership that counts for this sync.
+    pub(super) fn with_left_ownership(&self, desired: &DesiredTree) -> DesiredTree {
+        let left = self.owners_left().into_iter();
+        DesiredTree {
+            ownership: left.fold(desired.ownership.clone(), |all, (_, more)| all.with(more)),
+            ..desired.clone()
+        }
+    }
+
+    /// Returns what the state remembers of them: their ownership holds for as long as the target stays deployed.
+    pub(super) fn left_from_now_on(&self) -> Option<LeftCommits> {
+        let left = self.owners_left().into_iter().take(REMEMBERED_MAX);
+        let commits: Vec<Revision> = left.map(|(commit, _)| commit).collect();
+        (!commits.is_empty()).then(|| LeftCommits {
+            at: self.target().revision.clone(),
+            commits,
+        })
+    }
+
+    /// Asks for an earlier commit; afterwards `live` is planned, or without it the tree is observed.
+    pub(super) fn read_earlier(&mut self, revision: Revision, live: Option<Box<LiveTree>>) -> Request {
+        self.earlier.asked = Some((revision.clone(), live));
+        let request = Request::ReadFiles {
+            revision,
+            rules: Arc::new(self.options.rules.clone()),
+            prefetch: Scope::default(),
+        };
+        self.ask(Stage::ReadingEarlier, request)
+    }
+
+    /// Takes the files of an earlier commit.
+    pub(super) fn earlier_files(&mut self, files: Vec<SourceFile>) -> Request {
+        let files: Vec<_> = files.into_iter().map(Arc::new).collect();
+        let (desired, _) = layer::read(&files, &self.options.rules);
+        self.earlier_read(desired)
+    }
+
+    /// Takes what an earlier commit defines, if that can be known.
+    pub(super) fn earlier_read(&mut self, desired: Option<DesiredTree>) -> Request {
+        let Some((revision, live)) = self.earlier.asked.take() else {
+            unreachable!("a commit is read only when it is asked for")
+        };
+        if desired.is_none() && live.is_none() {
+            let warning = format!("{revision:.12} cannot be read, so its [ownership] is not honored");
+            self.receipt.warnings.push(warning);
+        }
+        self.earlier.trees.insert(revision, desired.map(Arc::new));
+        match live {
+            Some(live) => self.observed(live, self.clock.now),
+            None => self.observe(),
+        }
+    }
+
+    /// Takes that an earlier commit could not be read: it may be gone from a rewritten history.
+    pub(super) fn earlier_failed(&mut self, failure: Failure) -> Request {
+        match failure.kind {
+            FailureKind::Error | FailureKind::ConnectionBreaks => self.earlier_read(None),
+            FailureKind::Interrupted | FailureKind::SessionLost => self.failed(failure),
+        }
+    }
+}
+
+/// Returns each commit once, in order.
+fn distinct(commits: impl Iterator<Item = Revision>) -> Vec<Revision> {
+    commits.fold(Vec::new(), |mut all, commit| {
+        if !all.contains(&commit) {
+            all.push(commit);
+        }
+        all
+    })
+}

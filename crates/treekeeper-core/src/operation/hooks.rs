@@ -1,0 +1,65 @@
+//! The operator's commands that may refuse a plan before its first write (`[[before_sync]]`).
+
+use std::time::Duration;
+
+use super::{Goal, Operation, Outcome, Receipt, Request, Stage};
+use crate::model::ZnodePath;
+use crate::model::protect::Glob;
+use crate::plan::Plan;
+
+/// A command of the machine's configuration, and the znodes that it is about.
+#[derive(Clone, Debug)]
+pub struct Hook {
+    pub paths: Vec<Glob>,
+    /// The program and its arguments; no shell.
+    pub run: Vec<String>,
+    pub timeout: Duration,
+}
+
+impl Hook {
+    /// Returns the znodes of a plan that it is about.
+    pub fn changed<'a>(&'a self, plan: &'a Plan) -> impl Iterator<Item = &'a ZnodePath> {
+        let paths = plan.changes.iter().map(|change| change.path());
+        paths.filter(|path| self.paths.iter().any(|glob| glob.matches(path)))
+    }
+}
+
+/// Commands that are to approve a plan.
+#[derive(Clone, Debug)]
+pub struct Approval {
+    pub hooks: Vec<Hook>,
+    /// As it would be if the plan were only shown.
+    pub receipt: Receipt,
+    /// Names of properties that look secret, beside the built-in ones.
+    pub secrets: Vec<String>,
+}
+
+impl Operation {
+    /// Asks the commands that the plan concerns, unless a part of it is written already; then backs up.
+    pub(super) fn approve(&mut self, plan: &Plan) -> Request {
+        let is_asked = matches!(self.goal, Goal::Sync) && self.attempt.progress.is_none();
+        let concerned = |hook: &&Hook| is_asked && hook.changed(plan).next().is_some();
+        let hooks: Vec<Hook> = self
+            .context
+            .before_sync
+            .iter()
+            .filter(concerned)
+            .cloned()
+            .collect();
+        if hooks.is_empty() {
+            return self.back_up();
+        }
+        let receipt = Receipt {
+            outcome: Outcome::Planned,
+            plan: self.plan.clone(),
+            ..self.receipt.clone()
+        };
+        let secrets = self.context.secrets.clone();
+        let approval = Approval {
+            hooks,
+            receipt,
+            secrets,
+        };
+        self.ask(Stage::Approving, Request::Approve(Box::new(approval)))
+    }
+}

@@ -1,0 +1,123 @@
+//! What an operation is asked to do, and under which rules.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{BackupRules, Hook};
+use crate::gate::{HostRules, Policy};
+use crate::layer::{Graft, Rules};
+use crate::model::backup::Original;
+use crate::model::cluster::Meaning;
+use crate::model::protect::Glob;
+use crate::model::{Bump, OnDrift, SharedBytes, ZnodePath};
+use crate::plan::{BatchLimits, DeleteBudget, Mark, Trim};
+
+/// What is asked of a sync.
+#[derive(Clone, Debug, Default)]
+pub struct SyncOptions {
+    pub mode: Mode,
+    /// What it is to achieve, what it is allowed, and its lock.
+    pub policy: Policy,
+    pub wanted: Wanted,
+    /// Which commits move the version of `/hosts`.
+    pub bump: Bump,
+    /// Looks at this subtree only, which is never applied.
+    pub within: Option<ZnodePath>,
+    /// The only changes of others to revert; `None` for all.
+    pub reverts: Option<BTreeSet<Mark>>,
+    pub on_drift: OnDrift,
+    /// Subtrees whose drift stays whatever `on_drift` says, unless the commit changes the znode.
+    pub held: Vec<ZnodePath>,
+    /// Whether the plan only lists drift, so that no backup of it is announced.
+    pub is_comparison: bool,
+    /// Top-level znodes that may lose what no file names although no sync has managed them so far.
+    pub take_over: Vec<ZnodePath>,
+    /// Top-level znodes that tree files may define although running systems are known to write there.
+    pub allowed_roots: Vec<ZnodePath>,
+    /// The directory of the tree files in the repository.
+    pub path: String,
+    /// How files become a tree.
+    pub rules: Rules,
+    /// Whether an earlier command from here saw a state: if there is none now, it was removed.
+    pub was_synced: bool,
+}
+
+impl SyncOptions {
+    /// Returns what gives the commits their meaning besides their files.
+    pub(super) fn meaning(&self) -> Meaning {
+        Meaning::new(&self.path, self.rules.overlay).with_mounts(self.rules.mounts.clone())
+    }
+}
+
+/// Which commit is meant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Wanted {
+    /// The newest one: if another syncer has deployed a later one, it is fetched again.
+    #[default]
+    Newest,
+    /// The one that was named.
+    Named,
+}
+
+/// How far a sync goes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Mode {
+    /// Applies the plan.
+    #[default]
+    Apply,
+    /// Shows what a sync would do now, and stops where it would stop.
+    DryRun,
+    /// Shows the plan whatever would refuse it, and every reason that would.
+    Plan,
+}
+
+/// What both kinds of operation need to know.
+#[derive(Clone, Debug)]
+pub struct Context {
+    /// Unique: 32 hexadecimal digits.
+    pub sync_id: String,
+    /// Who runs this, such as `user@machine`.
+    pub actor: String,
+    /// How long to wait for the lock.
+    pub lock_wait: Duration,
+    /// How many deletions pass without a grant.
+    pub delete_budget: DeleteBudget,
+    /// Bounds of transactions, and what each operation costs on the wire.
+    pub batch_limits: BatchLimits,
+    /// Globs of znodes that the configuration protects from deletion.
+    pub protect: Vec<Glob>,
+    /// Names of properties that look secret, beside the built-in ones.
+    pub secrets: Vec<String>,
+    /// Which hosts a sync waits for, and in which order they deploy.
+    pub hosts: HostRules,
+    pub backup: BackupRules,
+    /// Commands that may refuse a sync.
+    pub before_sync: Vec<Hook>,
+}
+
+/// What an `import`, `set` or `ln` wants the tree to be.
+#[derive(Clone, Debug)]
+pub struct EditOptions {
+    /// Shows the plan only.
+    pub dry_run: bool,
+    /// What it is allowed, and its lock.
+    pub policy: Policy,
+    /// Path of the desired tree's root.
+    pub base: ZnodePath,
+    /// What to write there.
+    pub edit: Edit,
+}
+
+/// The ways to change a part of the tree by hand.
+#[derive(Clone, Debug)]
+pub enum Edit {
+    /// `import`: these nodes below the base, and with `Trim::ByRoot` nothing else below them.
+    Tree(Graft, Trim),
+    /// `set` and `ln`: these properties of the base node; the others stay.
+    Properties(Vec<(crate::model::Text, crate::model::Value)>),
+    /// `set --raw`: exactly these data of the base node.
+    Bytes(SharedBytes),
+    /// `restore`: these znodes as a backup has them, sorted by path.
+    Restore(Arc<[Original]>),
+}

@@ -1,0 +1,90 @@
+//! Backups as the shell and the reports see them: the rules, what the servers say of the store, and the result.
+
+use std::collections::BTreeSet;
+
+use serde::{Serialize, Serializer};
+
+use crate::model::acl::Acl;
+use crate::model::backup::{BACKUP_BYTES_MAX, BACKUPS_PATH, PartName};
+use crate::model::{Zxid, printable};
+
+/// When and how much is backed up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BackupRules {
+    /// The size of the store; 0 turns backups off.
+    pub bytes_max: usize,
+    /// Whether a backup that fails refuses the sync: nobody reads a daemon's warnings in time.
+    pub is_required: bool,
+    /// Whether an operator has declined this operation's backup.
+    pub is_declined: bool,
+}
+
+impl Default for BackupRules {
+    fn default() -> BackupRules {
+        BackupRules {
+            bytes_max: BACKUP_BYTES_MAX,
+            is_required: false,
+            is_declined: false,
+        }
+    }
+}
+
+/// What a backup needs to know of the servers.
+#[derive(Clone, Debug, Default)]
+pub struct Store {
+    /// Of each znode that was asked for: the ACL for its copy and the transaction that created it, unless it is gone.
+    pub acls: Vec<Option<(Acl, Zxid)>>,
+    /// `None` if there is no store yet.
+    pub parts: Option<BTreeSet<PartName>>,
+    /// Whether `/treekeeper` exists.
+    pub has_own_root: bool,
+}
+
+/// Why znodes are overwritten without a backup.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unsaved {
+    #[error("backups are off ([backup] bytes_max = 0)")]
+    Off,
+    #[error("the backup was declined")]
+    Declined,
+    #[error("the backup does not fit into the {0} bytes of [backup] bytes_max")]
+    TooLarge(usize),
+    #[error("the backup cannot be written to {BACKUPS_PATH}: {}", printable(.0))]
+    Unwritable(String),
+}
+
+impl Unsaved {
+    /// Returns whether a backup was wanted.
+    pub fn is_failure(&self) -> bool {
+        matches!(self, Unsaved::TooLarge(_) | Unsaved::Unwritable(_))
+    }
+}
+
+impl Serialize for Unsaved {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// What becomes of the znodes that an operation overwrites and git cannot give back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Backup {
+    /// Its number in the history, once it is written.
+    pub number: Option<u64>,
+    /// How many znodes it holds, or would hold.
+    pub znodes: usize,
+    /// How many are overwritten without a backup, and why.
+    pub not_saved: usize,
+    pub reason: Option<Unsaved>,
+}
+
+impl Backup {
+    /// Returns the sentence about what is not saved.
+    pub fn warning(&self) -> Option<String> {
+        let (count, reason) = (self.not_saved, self.reason.as_ref()?);
+        let plural = if count == 1 { "" } else { "s" };
+        Some(format!(
+            "no backup of {count} overwritten znode{plural}: {reason}"
+        ))
+    }
+}

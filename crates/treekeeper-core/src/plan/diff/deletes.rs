@@ -1,0 +1,85 @@
+//! Deletes what the files do not define, and lists what stays.
+
+use super::{Differ, spell};
+use crate::model::{NodeId, ZnodePath};
+use crate::plan::{Change, Orphan, SpareReason, Spared, Stays};
+
+impl Differ<'_> {
+    /// Deletes a live subtree except for what must stay, and records what stays.
+    pub(super) fn delete(&mut self, top: NodeId) {
+        let subtree = self.subtree(top);
+        let kept = self.kept(&subtree);
+        for (place, (id, parent)) in subtree.iter().enumerate() {
+            let node = self.live.content(*id);
+            match kept[place] {
+                None if node.is_unread() => self.plan.denied.push(self.live.path(*id)),
+                None => self.parts.deletes.push(Change::Delete {
+                    path: spell(&ZnodePath::root(), self.live, *id),
+                    version: node.version,
+                    czxid: node.czxid,
+                }),
+                // Of ancestors only the topmost is reported; of requests for a role's lock, which are
+                // routine, none; of protected znodes those whose parent isn't.
+                Some(
+                    SpareReason::HoldsEphemeral
+                    | SpareReason::HoldsProtected
+                    | SpareReason::HoldsRoleLocks
+                    | SpareReason::HoldsOwned,
+                ) if place > 0 => {}
+                Some(SpareReason::Owned) => {}
+                Some(SpareReason::Protected)
+                    if place > 0 && kept[*parent] == Some(SpareReason::Protected) => {}
+                Some(SpareReason::HoldsRoleLocks) if self.is_role_lock_request(*id) => {}
+                Some(reason) => {
+                    self.plan.spared.push(Spared {
+                        path: spell(&ZnodePath::root(), self.live, *id),
+                        reason,
+                    });
+                }
+            }
+        }
+    }
+
+    /// Returns `top` and everything below it, parents first, each with the index of its parent.
+    fn subtree(&self, top: NodeId) -> Vec<(NodeId, usize)> {
+        let mut nodes = Vec::new();
+        let mut stack = vec![(top, 0)];
+        while let Some((id, parent)) = stack.pop() {
+            let place = nodes.len();
+            nodes.push((id, parent));
+            stack.extend(self.live.children(id).rev().map(|child| (child, place)));
+        }
+        nodes
+    }
+
+    /// Deletes the orphans that are to be pruned and lists the others.
+    pub(super) fn orphans(&mut self) {
+        let options = self.options;
+        for name in options.deployed_roots.union(&options.prune) {
+            let path = ZnodePath::root().join(name);
+            let defined = options.base.is_root() && self.desired.root_of(&path).is_some();
+            let Some(id) = self.live.find(&path).filter(|_| !defined) else {
+                continue;
+            };
+            if path.is_reserved() || self.share(id).is_some() {
+                continue;
+            }
+            let is_ephemeral = |id| self.live.content(id).ephemeral_owner.is_some();
+            let stays = match options.prune.contains(name) {
+                _ if self.desired.mounted.iter().any(|it| it.at.is_within(&path)) => Stays::Mounted,
+                _ if self.live.content(id).is_unread() => Stays::Unread,
+                _ if self.live.walk_from(id).any(is_ephemeral) => Stays::InUse,
+                false => Stays::Unasked,
+                true => {
+                    self.losing(Some(name), None, |differ| differ.delete(id));
+                    continue;
+                }
+            };
+            self.plan.orphans.push(Orphan {
+                path,
+                znodes: self.live.walk_from(id).count(),
+                stays,
+            });
+        }
+    }
+}

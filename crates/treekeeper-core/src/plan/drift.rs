@@ -1,0 +1,134 @@
+//! Compares a plan with the commits that the live tree was deployed from: which changes overwrite drift, and which
+//! overwrite something that git cannot give back.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{Change, Plan, added};
+use crate::model::{DesiredNode, DesiredTree, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode};
+
+/// A new commit, and the commits that wrote the live tree: the deployed one, and those whose syncs were interrupted.
+#[derive(Clone, Copy)]
+pub struct Commits<'a> {
+    pub new: &'a DesiredTree,
+    pub earlier: &'a [DesiredTree],
+}
+
+/// What a commit says of one znode.
+#[derive(PartialEq)]
+enum Says<'a> {
+    /// Nothing: it is not managed, or belongs to an application.
+    Nothing,
+    Absent,
+    Data(&'a SharedBytes),
+}
+
+fn says<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> Says<'a> {
+    let (data, share) = (data(tree, path), tree.ownership.share(path));
+    match (data, share) {
+        (_, Some(Share::Ignore | Share::CreateOnly)) | (None, Some(Share::MountIgnore)) => Says::Nothing,
+        (Some(data), _) => Says::Data(data),
+        (None, None) if trims(tree, path) => Says::Absent,
+        (None, None) => Says::Nothing,
+    }
+}
+
+fn data<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> Option<&'a SharedBytes> {
+    tree.tree.find(path).map(|id| &tree.tree.content(id).data)
+}
+
+/// Returns whether a znode that the tree lacks would be deleted.
+fn trims(tree: &DesiredTree, path: &ZnodePath) -> bool {
+    // Of nested mounts the inner one sorts last.
+    match tree.mounted.iter().rfind(|mounted| path.is_within(&mounted.at)) {
+        Some(mounted) => mounted.trims,
+        None => scope(tree, path) == Some(RootScope::Trim),
+    }
+}
+
+fn scope(tree: &DesiredTree, path: &ZnodePath) -> Option<RootScope> {
+    tree.roots.get(tree.root_of(path)?).copied()
+}
+
+/// Returns whether live data mean what a tree has at that path.
+fn is_same(tree: &DesiredTree, path: &ZnodePath, wanted: &[u8], live: &[u8]) -> bool {
+    wanted == live || (!tree.is_mounted(path) && decode(wanted) == decode(live))
+}
+
+impl Commits<'_> {
+    /// Returns whether the new commit says something else of a znode than an earlier one did.
+    pub fn change(&self, path: &ZnodePath) -> bool {
+        let new = says(self.new, path);
+        let differs = |old: &DesiredTree| says(old, path) != new;
+        // A znode that the commit does not manage is changed only by pruning, or created for the application.
+        let is_new =
+            |old: &DesiredTree| data(old, path) != data(self.new, path) || old.ownership.ignores(path);
+        match new {
+            Says::Nothing if data(self.new, path).is_none() => true,
+            Says::Nothing => self.earlier.iter().any(is_new),
+            _ => self.earlier.iter().any(differs),
+        }
+    }
+
+    /// Returns whether a change overwrites drift: a managed znode that is not as any earlier commit has it.
+    pub fn is_drift(&self, change: &Change, live: &LiveTree) -> bool {
+        let path = change.path();
+        let agrees = |old: &DesiredTree| match (says(old, path), overwritten(change, live)) {
+            (Says::Nothing, _) | (Says::Absent, None) => true,
+            (Says::Absent, Some(_)) | (Says::Data(_), None) => false,
+            // An overlay alone says nothing of the properties that it does not set.
+            (Says::Data(wanted), Some(found))
+                if scope(old, path) == Some(RootScope::Add) && !old.is_mounted(path) =>
+            {
+                is_same(old, path, &added(found, wanted), found)
+            }
+            (Says::Data(wanted), Some(found)) => is_same(old, path, wanted, found),
+        };
+        !self.earlier.is_empty() && !self.earlier.iter().any(agrees)
+    }
+
+    /// Returns whether an earlier commit has these live data at this path.
+    pub fn have(&self, path: &ZnodePath, live: &[u8]) -> bool {
+        let has = |old: &DesiredTree| data(old, path).is_some_and(|data| is_same(old, path, data, live));
+        self.earlier.iter().any(has)
+    }
+}
+
+/// Returns the live data that a change overwrites or deletes.
+pub fn overwritten<'a>(change: &'a Change, live: &'a LiveTree) -> Option<&'a SharedBytes> {
+    match change {
+        Change::Create { .. } => None,
+        Change::Set { old, .. } => Some(old),
+        Change::Delete { path, .. } => live.find(path).map(|id| &live.content(id).data),
+    }
+}
+
+/// Returns the tree that `live` would have been deployed from, if `plan` held no drift.
+///
+/// If its digest is the one that the state records, it is the deployed commit's tree, which then need not be read.
+pub fn undone(desired: &DesiredTree, plan: &Plan, live: &LiveTree) -> Option<DesiredTree> {
+    let mut before = desired.clone();
+    let (creates, sets, deletes) = plan.parts();
+    let mut gone = BTreeSet::new();
+    for change in creates {
+        if let Some(id) = before.tree.find(change.path()) {
+            before.tree.detach(id);
+            gone.insert(&change.path().as_str()[1..]);
+        }
+    }
+    if gone.iter().any(|name| before.roots.contains_key(*name)) {
+        Arc::make_mut(&mut before.roots).retain(|root, _| !gone.contains(&**root));
+    }
+    for change in sets {
+        let id = before.tree.find(change.path())?;
+        before.tree.content_mut(id).data = overwritten(change, live)?.clone();
+    }
+    for change in deletes.iter().rev() {
+        let parent = before.tree.find(&change.path().parent()?)?;
+        let data = overwritten(change, live)?.clone();
+        before
+            .tree
+            .add(parent, change.path().name(), DesiredNode { data });
+    }
+    Some(before)
+}

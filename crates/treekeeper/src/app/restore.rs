@@ -1,0 +1,118 @@
+//! Puts back the znodes of a backup, as an edit under the lock.
+
+use std::time::Duration;
+
+use treekeeper_core::code::Code;
+use treekeeper_core::model::backup::{Located, Original};
+use treekeeper_core::model::order::Hold;
+use treekeeper_core::model::pauses::Pause;
+use treekeeper_core::model::{ZnodePath, printable};
+use treekeeper_core::operation::{Edit, EditOptions, Operation, Outcome, Receipt, Timestamp};
+
+use super::pause;
+use super::problem::Problem;
+use super::syncer::Syncer;
+use crate::engine::Job;
+use crate::zk::{self, BackupFault, Session};
+
+/// How long restored znodes are not healed: time to commit them.
+const PAUSE: Duration = Duration::from_secs(3_600);
+
+impl From<BackupFault> for Problem {
+    fn from(fault: BackupFault) -> Problem {
+        match fault {
+            BackupFault::Zk(error) => error.into(),
+            BackupFault::Damaged(_) => Problem::error(fault.to_string()).with_code(Code::NO_WAY_BACK),
+        }
+    }
+}
+
+/// Reads the znodes of a backup that are at or below `paths`; without paths, all of them.
+///
+/// # Errors
+/// No such backup, a path that it does not have, a damaged part; NoAuth, a lost session.
+pub async fn originals(
+    session: &Session,
+    number: u64,
+    paths: &[ZnodePath],
+) -> Result<Vec<Original>, Problem> {
+    let stored = zk::list_backups(session).await?.unwrap_or_default();
+    let mut located = zk::read_index(session, &stored, number).await?;
+    if located.is_empty() {
+        let message = format!(
+            "there is no backup {number}: that operation saved nothing, or newer backups have replaced it"
+        );
+        return Err(Problem::absent(message)
+            .with_code(Code::NO_WAY_BACK)
+            .with_hint("`treekeeper history` shows which operations saved znodes"));
+    }
+    let is_within =
+        |it: &Located, path: &ZnodePath| ZnodePath::of_server(&it.path).is_some_and(|it| it.is_within(path));
+    if let Some(path) = paths
+        .iter()
+        .find(|path| !located.iter().any(|it| is_within(it, path)))
+    {
+        return Err(Problem::absent(format!(
+            "backup {number} has no znode at or below {}",
+            printable(path.as_str())
+        ))
+        .with_code(Code::NO_NODE)
+        .with_hint(format!("`treekeeper history show {number}` lists its znodes")));
+    }
+    located.retain(|it| paths.is_empty() || paths.iter().any(|path| is_within(it, path)));
+    let originals = zk::read_backup(session, &stored, number, &located).await?;
+    match originals.iter().any(|original| original.path.is_reserved()) {
+        true => Err(BackupFault::Damaged(number).into()),
+        false => Ok(originals),
+    }
+}
+
+/// Returns the job that puts znodes back, or only shows that.
+pub fn restore(syncer: &Syncer, originals: Vec<Original>, dry_run: bool) -> Job {
+    let edit = EditOptions {
+        dry_run,
+        policy: syncer.policy.of_edit(None),
+        base: ZnodePath::root(),
+        edit: Edit::Restore(originals.into()),
+    };
+    Job {
+        operation: Operation::edit(edit, syncer.context()),
+        repository: None,
+    }
+}
+
+/// Pauses the healing of znodes that are about to be restored, so that no daemon reverts them in between.
+///
+/// # Errors
+/// Too many pauses; NoAuth, a lost session.
+pub async fn pause_healing(
+    session: &Session,
+    originals: &[Original],
+    number: u64,
+    by: &str,
+) -> Result<Pause, Problem> {
+    let at = Timestamp::now();
+    let until = at.checked_add(PAUSE).unwrap_or(at);
+    let pause = Pause {
+        hold: Hold::Heal { path: None, until },
+        by: by.to_owned(),
+        reason: Some(format!("restored from backup {number}")),
+        at,
+    };
+    let paths: Vec<ZnodePath> = originals.iter().map(|it| it.path.clone()).collect();
+    pause::update(session, |pauses| pauses.with_healing_of(&paths, &pause)).await?;
+    Ok(pause)
+}
+
+/// Returns whether a restore was refused before it wrote anything, so that its pause has no purpose.
+pub fn is_untouched(receipt: &Receipt) -> bool {
+    matches!(receipt.outcome, Outcome::Refused(_) | Outcome::LockHeld(_)) && receipt.transactions == 0
+}
+
+/// Ends the pause of a restore.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn resume_healing(session: &Session, pause: &Pause) -> Result<(), Problem> {
+    pause::update(session, |pauses| pauses.without(pause)).await
+}

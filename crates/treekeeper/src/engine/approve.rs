@@ -1,0 +1,43 @@
+//! Runs the `[[before_sync]]` commands that may refuse a plan.
+
+use treekeeper_core::gate::Blocker;
+use treekeeper_core::model::printable;
+use treekeeper_core::model::secret::{MASK, without_secrets};
+use treekeeper_core::operation::{Answer, Approval};
+use treekeeper_core::plan::Secrets;
+use treekeeper_core::report::plan::{PlanView, write_json};
+use treekeeper_core::report::remedies::Command;
+
+use crate::program::{self, ProgramError};
+
+/// Gives each command the plan as `plan --json` prints it, until one does not succeed.
+pub(super) async fn approve(approval: &Approval) -> Answer {
+    let names = &approval.secrets;
+    let view = PlanView {
+        secret_names: names,
+        secrets: Secrets::Masked(names),
+        value_width: None,
+        is_drift: false,
+        snapshot: None,
+        command: Command::Plan,
+        items_max: None,
+    };
+    let mut json = String::new();
+    // Writing to a String cannot fail.
+    let _ = write_json(&mut json, &approval.receipt, &view);
+    for hook in &approval.hooks {
+        let Err(error) = program::run_keeping_output(&hook.run, json.as_bytes(), hook.timeout).await else {
+            continue;
+        };
+        let output = match &error {
+            ProgramError::Failed { output, .. } => without_secrets(output, names, |_| MASK.to_owned()),
+            _ => "".into(),
+        };
+        return Answer::Vetoed(Blocker::Vetoed {
+            program: printable(hook.run.first().map_or("", String::as_str)).into_owned(),
+            how: error.to_string(),
+            output: output.lines().map(|line| printable(line).into_owned()).collect(),
+        });
+    }
+    Answer::Done
+}

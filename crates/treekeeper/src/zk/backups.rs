@@ -1,0 +1,152 @@
+//! Reads the backups below `/treekeeper/backups`, and what an operation must know to write one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use treekeeper_core::model::acl::Acl;
+use treekeeper_core::model::backup::{self, BACKUPS_PATH, Located, Original, PartName};
+use treekeeper_core::model::cluster::OWN_PATH;
+use treekeeper_core::model::{ZnodePath, Zxid};
+use treekeeper_core::operation::Store;
+
+use super::acl::saved_acl;
+use super::session::Presence;
+use super::{Session, ZkError};
+
+/// Reads in flight at once.
+const IN_FLIGHT_MAX: usize = 64;
+
+/// Why a backup cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupFault {
+    #[error("a part of backup {0} is missing, or was changed after it was written")]
+    Damaged(u64),
+    #[error(transparent)]
+    Zk(#[from] ZkError),
+}
+
+/// Returns the parts of all backups; `None` if there is no store.
+///
+/// # Errors
+/// NoAuth, a lost session, the request deadline.
+pub async fn list_backups(session: &Session) -> Result<Option<BTreeSet<PartName>>, ZkError> {
+    let list = || session.client.get_children(BACKUPS_PATH);
+    match session.repeat("listing", BACKUPS_PATH, list).await {
+        Err(ZkError::NoNode(_)) => Ok(None),
+        names => Ok(Some(
+            names?.iter().filter_map(|name| PartName::parse(name)).collect(),
+        )),
+    }
+}
+
+/// Returns what the store holds and the ACLs for copies of these znodes, or which ACL forbids a backup.
+///
+/// # Errors
+/// A lost session, the request deadline.
+pub async fn read_store(session: &Session, paths: &[ZnodePath]) -> Result<Result<Store, String>, ZkError> {
+    let of_copy = async |path: ZnodePath| {
+        let found = session.acl_of(&path).await?;
+        Ok(found.map(|(acl, czxid)| (acl.of_copy(session.is_authenticated), czxid)))
+    };
+    let acls = stream::iter(paths.to_vec()).map(of_copy).buffered(IN_FLIGHT_MAX);
+    match tokio::try_join!(
+        acls.try_collect(),
+        list_backups(session),
+        session.presence(OWN_PATH)
+    ) {
+        Ok((acls, parts, root)) => Ok(Ok(Store {
+            acls,
+            parts,
+            has_own_root: root != Presence::Absent,
+        })),
+        Err(denied @ ZkError::Denied { .. }) => Ok(Err(denied.to_string())),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the znodes that a backup lists, sorted by path; none if it is not in the store.
+///
+/// # Errors
+/// A damaged index, NoAuth, a lost session.
+pub async fn read_index(
+    session: &Session,
+    stored: &BTreeSet<PartName>,
+    number: u64,
+) -> Result<Vec<Located>, BackupFault> {
+    let mut located = BTreeMap::new();
+    let mut indexes: Vec<PartName> = stored
+        .iter()
+        .filter(|it| it.number == number && !it.is_data)
+        .copied()
+        .collect();
+    indexes.sort_by_key(|name| name.part);
+    for name in indexes {
+        let listed = backup::read_index(&session.part(name).await?).ok_or(BackupFault::Damaged(number))?;
+        // Of a znode that was saved twice, the later copy is the one that was overwritten.
+        located.extend(listed.into_iter().map(|it| (it.path.clone(), it)));
+    }
+    Ok(located.into_values().collect())
+}
+
+/// Returns these znodes of a backup with their data and ACLs.
+///
+/// # Errors
+/// A damaged part, NoAuth, a lost session.
+pub async fn read_backup(
+    session: &Session,
+    stored: &BTreeSet<PartName>,
+    number: u64,
+    wanted: &[Located],
+) -> Result<Vec<Original>, BackupFault> {
+    let names = stored.iter().filter(|it| it.number == number && it.is_data);
+    let names: BTreeMap<usize, PartName> = names.map(|name| (name.part, *name)).collect();
+    let damaged = || BackupFault::Damaged(number);
+    let mut parts: BTreeMap<usize, (Vec<u8>, Acl)> = BTreeMap::new();
+    let mut originals = Vec::with_capacity(wanted.len());
+    for located in wanted {
+        // Only the parts that are needed are read: an ACL may forbid reading others.
+        let data = loop {
+            match located.content(|part| parts.get(&part).map(|(data, _)| &data[..])) {
+                Ok(data) => break data,
+                Err(part) if parts.contains_key(&part) => return Err(damaged()),
+                Err(part) => {
+                    let name = *names.get(&part).ok_or_else(damaged)?;
+                    let data = session.part(name).await?;
+                    let (acl, _) = session.acl_of(&name.path()).await?.ok_or_else(damaged)?;
+                    parts.insert(part, (data, acl));
+                }
+            }
+        };
+        originals.push(Original {
+            path: ZnodePath::of_server(&located.path).ok_or_else(damaged)?,
+            data: data.into(),
+            acl: parts.get(&located.part).ok_or_else(damaged)?.1.clone(),
+            is_deleted: located.deleted,
+        });
+    }
+    Ok(originals)
+}
+
+impl Session {
+    /// Returns the ACL of a znode and the transaction that created it, unless it is gone.
+    pub(super) async fn acl_of(&self, path: &ZnodePath) -> Result<Option<(Acl, Zxid)>, ZkError> {
+        let read = || self.client.get_acl(path.as_str());
+        match self.repeat("reading the ACL of", path.as_str(), read).await {
+            Ok((acl, stat)) => Ok(Some((saved_acl(&acl), Zxid(stat.czxid)))),
+            Err(ZkError::NoNode(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the data of a part that nobody has written since it was created.
+    async fn part(&self, name: PartName) -> Result<Vec<u8>, BackupFault> {
+        let path = name.path();
+        let read = || self.client.get_data(path.as_str());
+        match self.repeat("reading", path.as_str(), read).await {
+            Ok((data, _)) if data.len() != name.bytes => Err(BackupFault::Damaged(name.number)),
+            Ok((data, stat)) if stat.version == 0 => Ok(data),
+            Ok(_) | Err(ZkError::NoNode(_)) => Err(BackupFault::Damaged(name.number)),
+            Err(error) => Err(error.into()),
+        }
+    }
+}

@@ -36,6 +36,7 @@ pub fn tree_file(bytes: &[u8]) {
         let chunked = chunked.filter(|_| found.is_empty());
         assert_eq!(chunked.as_ref().map(stored), whole.as_ref().map(stored));
     }
+    let bytes = &tree.source.bytes;
     for diagnostic in &diagnostics {
         for label in std::iter::once(&diagnostic.primary).chain(&diagnostic.secondary) {
             assert!(label.span.start <= label.span.end && label.span.end <= bytes.len());

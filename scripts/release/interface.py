@@ -13,7 +13,7 @@ TABLES = {
     "after_sync": 'run = ["true"]\npaths = ["/shop"]\ntimeout = "5s"',
     "agent.file": 'path = "/a"\nfrom = "/shop"\nformat = "json"\ntemplate = "/b"\n'
     'check = []\nreload = []\nmode = "0640"',
-    "mount": 'at = "/a"\nfrom = "a"\nlayout = "leaves"\nseparator = "."\n'
+    "mount": 'at = "/a"\nfrom = "a"\nlayout = "leaves"\nseparator = "."\nprofiles = []\n'
     'ignore = ["*.md"]\ntrim = false\ni_know = true',
     "notify": 'name = "a"\ncommand = []\nurl = "a"\n'
     'secret = { env = "A" }\nslack = { file = "/a" }\nevents = ["drift"]',

@@ -17,6 +17,8 @@ const FIRST_OF_REFUSALS: &str = "TK1000";
 const VALUES: &str = "TK02";
 /// Prefix of the codes about what a tree file may say, but most likely doesn't mean.
 const WARNINGS: &str = "TK05";
+/// Prefix of the same about mounted files.
+const MOUNT_WARNINGS: &str = "TK136";
 
 impl Code {
     /// Returns the code as printed.
@@ -36,7 +38,7 @@ impl Code {
 
     /// Returns whether the code is only a warning: the tree files are valid.
     pub fn is_warning(self) -> bool {
-        self.0.starts_with(WARNINGS)
+        self.0.starts_with(WARNINGS) || self.0.starts_with(MOUNT_WARNINGS)
     }
 
     /// Returns the code with this text, if there is one.
@@ -84,7 +86,7 @@ codes! {
     RELATIVE_NAME = "TK0109";
     /// A file that is not UTF-8.
     NOT_UTF8 = "TK0110";
-    /// A file that starts with a byte order mark.
+    /// A byte order mark anywhere but at the start of a file.
     BYTE_ORDER_MARK = "TK0111";
     /// A NUL byte.
     NUL_BYTE = "TK0112";
@@ -305,8 +307,16 @@ codes! {
     AMBIGUOUS_LEAF = "TK1308";
     /// A submodule in a mount.
     SUBMODULE = "TK1309";
-    /// An anchor, an alias, a tag or a further document in a file of keys.
+    /// A file of keys with a YAML tag.
     ANCHOR_OR_TAG = "TK1310";
+    /// A warning: a key that a properties file repeats.
+    REPEATED_KEY = "TK1360";
+    /// A warning: a file of git or of a desktop in a mount.
+    STRAY_FILE = "TK1361";
+    /// A document that names a profile, in a mount without `profiles`.
+    NO_PROFILES = "TK1370";
+    /// YAML aliases that expand to too much, or without end.
+    ALIAS_EXPANSION = "TK1371";
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Evaluated, LayerLimits, Rules, finish, join};
 use crate::model::{
-    DesiredNode, DesiredTree, Overlay, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
+    DesiredNode, DesiredTree, Overlay, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath, text_file,
 };
 use crate::treefile::{self, FileTree, ParseLimits};
 
@@ -59,6 +59,7 @@ pub fn may_be_chunked(name: &str, bytes: usize, rules: &Rules) -> bool {
 /// the complete files can decide.
 pub fn read_chunk(text: &[u8], file_bytes: usize, rules: &Rules) -> Option<Chunk> {
     let steps_max = treefile::file_steps(file_bytes);
+    let text = &text_file::readable(text);
     encoded(text, rules, steps_max).or_else(|| merged(text, rules, steps_max))
 }
 

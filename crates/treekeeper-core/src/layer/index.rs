@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Evaluated, Rules};
 use crate::model::DesiredTree;
+use crate::model::text_file::readable;
 use crate::treefile::{self, SourceFile, named_in_text, sections};
 
 /// The tree files of a valid commit, by their places in its list of files.
@@ -65,7 +66,8 @@ impl IndexedFile {
     pub fn of(file: &SourceFile) -> Option<IndexedFile> {
         let mut texts: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         let (mut name_bytes, mut values) = (0, Vec::new());
-        for section in sections(std::str::from_utf8(&file.bytes).ok()?) {
+        let bytes = readable(&file.bytes);
+        for section in sections(std::str::from_utf8(&bytes).ok()?) {
             let Some(top) = section.top() else { continue };
             name_bytes += section.name.map_or(0, str::len);
             texts.entry(top).or_default().push(section.text);
@@ -194,7 +196,8 @@ impl Revised {
         if self.covers(place) {
             return Some(file);
         }
-        let sections = sections(std::str::from_utf8(&file.bytes).ok()?).into_iter();
+        let bytes = readable(&file.bytes);
+        let sections = sections(std::str::from_utf8(&bytes).ok()?).into_iter();
         let wanted = sections.filter(|section| section.top().is_none_or(|top| self.tops.contains(top)));
         let text: String = wanted.map(|section| section.text).collect();
         Some(SourceFile {

@@ -26,7 +26,7 @@ use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
 pub use index::{Index, IndexedFile, Revised};
-pub use leaves::{Leaf, leaves, print_leaves};
+pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;
 pub use mounts::{
     Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, patch, refused, select,
@@ -57,7 +57,7 @@ impl Default for LayerLimits {
             znodes: 2_000_000,
             depth: 256,
             path_bytes: 1_024,
-            node_data_bytes: 256 * 1024,
+            node_data_bytes: ParseLimits::default().node_data_bytes,
             child_names_bytes: 512 * 1024,
         }
     }

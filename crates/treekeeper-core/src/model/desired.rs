@@ -44,6 +44,8 @@ pub struct Mounted {
     pub at: ZnodePath,
     /// Whether znodes below it that no file defines are deleted.
     pub trims: bool,
+    /// The first warnings about its files, each one line that is safe to print.
+    pub warnings: Vec<String>,
 }
 
 /// Bytes of data that are copied for one commit: a buffer that is kept for more is not kept for nothing.

@@ -31,6 +31,7 @@ mod shared;
 mod spelling;
 mod subtrees;
 mod text;
+pub mod text_file;
 mod tree;
 mod value;
 mod version;

@@ -93,6 +93,8 @@ pub struct Mount {
     pub layout: Layout,
     /// Of the keys of `leaves`.
     pub separator: Separator,
+    /// The active Spring profiles of `leaves`; `None` refuses documents that name one.
+    pub profiles: Option<Vec<String>>,
     /// Files that are left out.
     pub ignore: Vec<FilePattern>,
     /// Whether znodes that no file defines are deleted.
@@ -138,6 +140,8 @@ struct Keys {
     layout: Layout,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     separator: Option<Separator>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profiles: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ignore: Vec<String>,
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
@@ -169,7 +173,9 @@ pub enum MountFault {
     From,
     #[error("{0:?} in `ignore`: {1}")]
     Pattern(String, PatternFault),
-    #[error("`separator` is for layout `leaves`, and `ignore` for `files`")]
+    #[error("{0:?} in `profiles` is not the name of one profile")]
+    Profile(String),
+    #[error("`separator` and `profiles` are for layout `leaves`, and `ignore` for `files`")]
     OfOtherLayout,
     #[error("`ignore` has {0} patterns, at most {IGNORE_MAX} are taken")]
     TooManyPatterns(usize),
@@ -190,11 +196,17 @@ impl TryFrom<Keys> for Mount {
             return Err(MountFault::TooManyPatterns(keys.ignore.len()));
         }
         let is_of_other = match keys.layout {
-            Layout::Files => keys.separator.is_some(),
+            Layout::Files => keys.separator.is_some() || keys.profiles.is_some(),
             Layout::Leaves => !keys.ignore.is_empty(),
         };
         if is_of_other {
             return Err(MountFault::OfOtherLayout);
+        }
+        let is_name = |name: &str| {
+            !name.is_empty() && name == name.trim() && !name.contains([',', '!', '&', '|', '(', ')'])
+        };
+        if let Some(name) = keys.profiles.iter().flatten().find(|name| !is_name(name)) {
+            return Err(MountFault::Profile(name.clone()));
         }
         let pattern = |text: &String| {
             FilePattern::parse(text).map_err(|fault| MountFault::Pattern(text.clone(), fault))
@@ -208,6 +220,7 @@ impl TryFrom<Keys> for Mount {
             },
             layout: keys.layout,
             separator: keys.separator.unwrap_or_default(),
+            profiles: keys.profiles,
             ignore: keys.ignore.iter().map(pattern).collect::<Result<_, _>>()?,
             trim: keys.trim,
             i_know: keys.i_know,
@@ -222,6 +235,7 @@ impl From<Mount> for Keys {
             from: mount.from,
             layout: mount.layout,
             separator: (mount.separator != Separator::default()).then_some(mount.separator),
+            profiles: mount.profiles,
             ignore: mount.ignore.into_iter().map(|pattern| pattern.text).collect(),
             trim: mount.trim,
             i_know: mount.i_know,
@@ -295,6 +309,7 @@ mod tests {
             r#"{"at":"/configs/shop","from":"solr/shop","layout":"files"}"#,
             r#"{"at":"/a","from":".","layout":"files","ignore":["*.md","/b/"],"trim":false,"i_know":true}"#,
             r#"{"at":"/a","from":"a.yaml","layout":"leaves","separator":"."}"#,
+            r#"{"at":"/a","from":"a.yaml","layout":"leaves","profiles":[]}"#,
         ] {
             assert_eq!(serde_json::to_string(&read(json).unwrap()).unwrap(), json);
         }
@@ -318,6 +333,8 @@ mod tests {
             refused("/a", "x", r#","ignore":["!b"]"#),
             refused("/a", "x", r#","ignore":["b**"]"#),
             refused("/a", "x", r#","separator":".""#),
+            refused("/a", "x", r#","profiles":[]"#),
+            read(r#"{"at":"/a","from":"x","layout":"leaves","profiles":["a,b"]}"#).unwrap_err(),
         ].join("\n"), @r#"
         `at` is not a znode's path, such as /configs/shop: path does not start with /
         `at` is not a znode's path, such as /configs/shop: ".." cannot be the name of a znode
@@ -325,7 +342,9 @@ mod tests {
         `from` names no directory and no file
         "!b" in `ignore`: of the patterns of .gitignore only those of names, * and ** are taken
         "b**" in `ignore`: ** matches complete names only, as in /roles/**
-        `separator` is for layout `leaves`, and `ignore` for `files`
+        `separator` and `profiles` are for layout `leaves`, and `ignore` for `files`
+        `separator` and `profiles` are for layout `leaves`, and `ignore` for `files`
+        "a,b" in `profiles` is not the name of one profile
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {
             let mount = read(&format!(r#"{{"at":"/a","from":"{from}","layout":"files"}}"#)).unwrap();

@@ -32,7 +32,7 @@ pub fn canonical(source: &Arc<SourceFile>, limits: &ParseLimits) -> Result<Strin
     if !diagnostics.is_empty() {
         return Err(diagnostics);
     }
-    let text = Formatter::default().file(&String::from_utf8_lossy(&source.bytes));
+    let text = Formatter::default().file(&String::from_utf8_lossy(&tree.source.bytes));
     if text.as_bytes() == source.bytes {
         return Ok(text);
     }

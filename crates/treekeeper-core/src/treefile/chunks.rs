@@ -10,6 +10,7 @@ use std::sync::Arc;
 use super::lines::blank;
 use super::sink::FileNodes;
 use super::{FileTree, FileValues, ParseLimits, SourceFile, parser};
+use crate::model::text_file::{is_utf16, text_start};
 
 /// The bytes of a chunk: enough to make cutting cheap, few enough that its nodes stay in the CPU cache.
 pub const CHUNK_BYTES: usize = 128 << 10;
@@ -28,8 +29,8 @@ enum Margin {
     /// Not known yet.
     Unknown,
     Left,
-    /// They are indented: a cut could not be told from an error.
-    Indented,
+    /// They are indented, so a cut could not be told from an error; or the file is UTF-16.
+    Uncut,
 }
 
 impl Default for Cutter {
@@ -60,7 +61,7 @@ impl Cutter {
         }
         let line = match self.margin {
             Margin::Left => memchr::memmem::rfind(bytes, b"\n/"),
-            Margin::Unknown | Margin::Indented => None,
+            Margin::Unknown | Margin::Uncut => None,
         };
         match line {
             Some(end) => {
@@ -78,11 +79,14 @@ impl Cutter {
 
 /// Returns what the first line that is neither blank nor a comment shows about the margin.
 fn margin(bytes: &[u8]) -> Margin {
-    for line in bytes.split(|byte| *byte == b'\n') {
+    if is_utf16(bytes) {
+        return Margin::Uncut;
+    }
+    for line in bytes[text_start(bytes)..].split(|byte| matches!(byte, b'\n' | b'\r')) {
         match line.iter().position(|byte| !blank(*byte)) {
             Some(indent) if line[indent] == b'#' => {}
             Some(0) => return Margin::Left,
-            Some(_) => return Margin::Indented,
+            Some(_) => return Margin::Uncut,
             None => {}
         }
     }

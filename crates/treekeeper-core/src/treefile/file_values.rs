@@ -120,7 +120,8 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
 
 /// Returns the files that values of a tree file name, by their paths from the directory of the tree files on.
 pub fn named_files(file: &SourceFile) -> Vec<String> {
-    named_in_text(&file.name, std::str::from_utf8(&file.bytes).unwrap_or_default())
+    let bytes = crate::model::text_file::readable(&file.bytes);
+    named_in_text(&file.name, std::str::from_utf8(&bytes).unwrap_or_default())
 }
 
 /// Returns the same for some statements of the tree file with this name.

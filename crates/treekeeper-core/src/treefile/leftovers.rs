@@ -21,7 +21,7 @@ pub(crate) fn is_lfs_pointer(file: &[u8]) -> bool {
 }
 
 /// Returns whether a line without indent is one of the marks that git puts around a conflict.
-pub(super) fn is_conflict_marker(line: &str) -> bool {
+pub(crate) fn is_conflict_marker(line: &str) -> bool {
     let Some(sign @ (b'<' | b'|' | b'=' | b'>')) = line.bytes().next() else {
         return false;
     };

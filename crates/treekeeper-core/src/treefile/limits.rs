@@ -29,12 +29,14 @@ impl Default for ParseLimits {
     fn default() -> ParseLimits {
         ParseLimits {
             file_bytes: 256 << 20,
-            // Room for the data of any znode, its characters escaped.
+            // Room for the data of any znode, with a good part of its characters escaped.
             line_bytes: 2 << 20,
             depth: 256,
             path_bytes: 1_024,
             znodes: 2_000_000,
-            node_data_bytes: 256 << 10,
+            // A default server takes requests of 1,048,575 bytes (`jute.maxbuffer`); the rest is for the path, the
+            // ACL and what a sync adds to each transaction.
+            node_data_bytes: 1_040_000,
             child_names_bytes: 512 << 10,
             diagnostics: 500,
         }

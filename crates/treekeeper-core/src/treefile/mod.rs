@@ -35,7 +35,7 @@ pub use export::{Exported, LeftOut, export};
 pub(crate) use file_values::named_in_text;
 pub use file_values::{FileValues, NotReadable, directory_of, named_files, named_in};
 pub use json::to_json;
-pub(crate) use leftovers::is_lfs_pointer;
+pub(crate) use leftovers::{is_conflict_marker, is_lfs_pointer};
 pub use limits::ParseLimits;
 pub use live::live_to_json;
 pub use parser::{file_steps, parse, parse_with};

@@ -20,6 +20,7 @@ use super::statements::{self, Length};
 use super::tree::{is_path, levels};
 use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
 use crate::expression::{self, ExpressionError};
+use crate::model::text_file::{BYTE_ORDER_MARK, text_start};
 use crate::model::{check_name, json, unprintable};
 
 /// Parses `source` and returns the tree and everything that is wrong, in the order of its lines.
@@ -36,6 +37,7 @@ pub fn parse_with(
     files: &FileValues,
 ) -> (FileTree, Vec<Diagnostic>) {
     let steps = file_steps(source.bytes.len());
+    let source = source.readable();
     let nodes = FileNodes::new(files, directory_of(&source.name));
     let (FileNodes { nodes, .. }, mut report, left) = read(&source, &source.bytes, limits, steps, nodes);
     stored::check(&nodes, limits, &mut report);
@@ -117,11 +119,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         if is_lfs_pointer(self.bytes) {
             return self.report.lfs_pointer();
         }
-        let mut start = 0;
-        if self.bytes.starts_with(b"\xef\xbb\xbf") {
-            self.report.byte_order_mark();
-            start = 3;
-        }
+        let mut start = text_start(self.bytes);
         let nul = memchr::memchr(0, self.bytes).is_some();
         let has_long_texts = statements::may_be_long(self.bytes);
         while start < self.bytes.len() {
@@ -171,6 +169,10 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         }
         if bytes[0] == b'#' || self.is_rest_of_value(indent, text) {
             return Flow::GoOn;
+        }
+        if bytes[0] == 0xef && text.starts_with(BYTE_ORDER_MARK) {
+            self.report.byte_order_mark(at..at + BYTE_ORDER_MARK.len());
+            return self.lost(indent);
         }
         let content = Content { text, indent, at };
         match lines::read(text) {

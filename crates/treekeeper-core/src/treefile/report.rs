@@ -265,14 +265,10 @@ impl<'a> Report<'a> {
         self.helped(Code::NOT_UTF8, at..at + length, message, "save the file as UTF-8");
     }
 
-    pub(super) fn byte_order_mark(&mut self) {
-        let message = "the file begins with a byte order mark";
-        self.helped(
-            Code::BYTE_ORDER_MARK,
-            0..3,
-            message,
-            "save the file as UTF-8 without a byte order mark",
-        );
+    pub(super) fn byte_order_mark(&mut self, span: Range<usize>) {
+        let message = "a byte order mark is inside the file";
+        let help = "remove it: only the start of a file may have one";
+        self.helped(Code::BYTE_ORDER_MARK, span, message, help);
     }
 
     pub(super) fn lfs_pointer(&mut self) {

@@ -9,6 +9,7 @@ use super::lines::{self, Line};
 use super::statements;
 use crate::expression;
 use crate::model::secret::{apart, holds_secrets, looks_secret, secrets_in};
+use crate::model::text_file::text_start;
 
 /// Bytes before a line in which a text may have begun that extends to it.
 const BEFORE_BYTES_MAX: usize = 4 << 10;
@@ -25,7 +26,7 @@ pub(super) fn secrets_in_file(text: &str, names: &[String]) -> Vec<Range<usize>>
 pub(super) fn secrets_in_line(before: &[u8], line: &str, names: &[String]) -> Vec<Range<usize>> {
     let first = before.len().saturating_sub(BEFORE_BYTES_MAX);
     let first = match first {
-        0 => 0,
+        0 => text_start(before),
         _ => memchr::memchr(b'\n', &before[first..]).map_or(before.len(), |end| first + end + 1),
     };
     let mut text = String::from_utf8_lossy(&before[first..]).into_owned();
@@ -69,6 +70,7 @@ fn znodes_above(bytes: &[u8], names: &[String]) -> Vec<Znode> {
     while end > first && found.last().is_none_or(|(indent, _)| *indent > 0) {
         let start = memchr::memrchr(b'\n', &bytes[..end - 1]).map_or(0, |end| end + 1);
         let line = &bytes[start..end];
+        let line = &line[text_start(line)..];
         let indent = line.iter().take_while(|byte| lines::blank(**byte)).count();
         let is_outer = found.last().is_none_or(|(inner, _)| indent < *inner);
         if is_outer && line.get(indent) == Some(&b'/') {

@@ -4,6 +4,7 @@ use std::iter;
 
 use super::lines::{self, Line};
 use crate::expression;
+use crate::model::text_file::text_start;
 
 /// A statement's length, without its line end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +69,7 @@ fn expression_start(line: &[u8]) -> Option<usize> {
 /// Returns every statement of a text with its position: lines, blank ones and comments included.
 pub fn statements(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let is_long = may_be_long(text.as_bytes());
-    let mut next = Some(0);
+    let mut next = Some(text_start(text.as_bytes()));
     iter::from_fn(move || {
         let start = next?;
         let rest = &text[start..];

@@ -1,8 +1,9 @@
 //! What a tree file says, in the order of the file.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::model::{Text, Value};
+use crate::model::{Text, Value, text_file};
 
 /// A tree file: its name (no directory) and its bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +15,17 @@ pub struct SourceFile {
 }
 
 impl SourceFile {
+    /// Returns the file as parsers and diagnostics need it: see [`text_file::readable`].
+    pub fn readable(self: &Arc<Self>) -> Arc<SourceFile> {
+        match text_file::readable(&self.bytes) {
+            Cow::Borrowed(_) => Arc::clone(self),
+            Cow::Owned(bytes) => Arc::new(SourceFile {
+                name: self.name.clone(),
+                bytes,
+            }),
+        }
+    }
+
     /// Returns the number of the line, from 1, that the byte offset `at` is in; it counts all lines before it.
     pub fn line_at(&self, at: usize) -> usize {
         let before = &self.bytes[..at.min(self.bytes.len())];

@@ -16,6 +16,7 @@ const WARNINGS_MAX: usize = 100;
 
 /// Returns the warnings about a file without errors, in the order of its lines.
 pub fn warnings(source: &Arc<SourceFile>) -> Vec<Diagnostic> {
+    let source = &source.readable();
     let Ok(text) = std::str::from_utf8(&source.bytes) else {
         return Vec::new();
     };

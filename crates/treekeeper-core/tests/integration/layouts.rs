@@ -65,7 +65,9 @@ fn desired(layers: &[&Bytes]) -> DesiredTree {
         (declared.below(&format!("layer{place}")), files)
     });
     let (empty, _) = layer::read(&[], &Rules::default());
-    layer::mount(empty.unwrap(), mounts.collect(), &LayerLimits::default()).unwrap()
+    layer::mount(empty.unwrap(), mounts.collect(), &LayerLimits::default())
+        .unwrap()
+        .0
 }
 
 fn data_of(desired: &DesiredTree) -> Bytes {

@@ -214,17 +214,12 @@ fn place_in_mount(
     let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
     if mount.layout == Layout::Leaves {
         let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
-        let leaves = layer::leaves(&file, mount.separator, &rules.layer_limits).unwrap_or_default();
-        let is_here = |leaf: &Leaf| {
-            leaf.path
-                .strip_prefix(rest)
-                .is_some_and(|end| end.is_empty() || end.starts_with('/'))
-        };
-        let at = leaves
-            .iter()
-            .find(|leaf| rest.is_empty() || is_here(leaf))
-            .map_or(0, |leaf| leaf.at.start);
-        let line = file.line_at(at);
+        let read = layer::leaves(&file, mount, &rules.layer_limits);
+        let leaves = read.map(|read| read.leaves).unwrap_or_default();
+        let is_below = |leaf: &&Leaf| rest.is_empty() || leaf.path.starts_with(&format!("{rest}/"));
+        let own = leaves.iter().find(|leaf| leaf.path == rest);
+        let leaf = own.or_else(|| leaves.iter().find(is_below));
+        let line = file.readable().line_at(leaf.map_or(0, |leaf| leaf.at.start));
         let blamed = repository.blame(revision, &mount.from, line)?;
         return Ok((mount.from.clone(), line, blamed));
     }

@@ -126,7 +126,10 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
     let path = Path::new(SETTINGS_FILE);
     let mut bytes = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        read => read.map_err(|error| FileError::reading(path, error))?,
+        read => treekeeper_core::model::text_file::readable(
+            &read.map_err(|error| FileError::reading(path, error))?,
+        )
+        .into_owned(),
     };
     let declared = mounts(&bytes)?;
     if declared.iter().any(|known| known.mount == *mount) {

@@ -48,6 +48,7 @@ pub mod source_file;
 pub mod status;
 pub mod sync;
 pub mod syncer;
+mod text_file;
 pub mod tokens;
 pub mod validate;
 mod zkdeployment;

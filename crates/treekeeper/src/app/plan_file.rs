@@ -75,12 +75,13 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
             .with_code(Code::PLAN_FILE)
             .with_remedy(FileStep::NamePlan)
     };
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let opened = File::open(file).map_err(unreadable)?;
-    let read = opened.take(BYTES_MAX + 1).read_to_string(&mut text);
+    let read = opened.take(BYTES_MAX + 1).read_to_end(&mut bytes);
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
         return Err(unreadable(io::Error::other("it is larger than any plan")));
     }
+    let text = super::text_file::clean_text(&bytes).map_err(unreadable)?;
     SavedPlan::read(&text).map_err(|fault| {
         let why = report::saved_plan::fault(&fault);
         Problem::error(format!("cannot apply {}: {why}", shown(file)))

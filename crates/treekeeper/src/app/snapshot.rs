@@ -130,5 +130,6 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
         return Err(unreadable(io::Error::other("it is larger than any snapshot")));
     }
+    let bytes = treekeeper_core::model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))
 }

@@ -128,11 +128,13 @@ impl TreeFiles {
         }
         mounts.extend(rules.mounts.iter().map(Declared::configured));
         let mounted = mounts.len();
+        let mut warnings: Vec<_> = self.files.iter().flat_map(treefile::warnings).collect();
         let desired = match desired {
-            Some(desired) if mounted > 0 => self.mount(desired, mounts, rules, &mut diagnostics)?,
+            Some(desired) if mounted > 0 => {
+                self.mount(desired, mounts, rules, &mut diagnostics, &mut warnings)?
+            }
             desired => desired,
         };
-        let mut warnings: Vec<_> = self.files.iter().flat_map(treefile::warnings).collect();
         if let Some(desired) = desired.as_ref().filter(|_| diagnostics.is_empty()) {
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
         }
@@ -159,6 +161,7 @@ impl TreeFiles {
         mounts: Vec<Declared>,
         rules: &Rules,
         diagnostics: &mut Vec<Diagnostic>,
+        warnings: &mut Vec<Diagnostic>,
     ) -> Result<Option<DesiredTree>, Problem> {
         let Some(directory) = &self.directory else {
             return Ok(Some(desired));
@@ -166,7 +169,10 @@ impl TreeFiles {
         let limits = &self.limits;
         let mut files = OfDirectory { directory, limits };
         Ok(match engine::mounted(desired, mounts, rules, &mut files)? {
-            Ok(desired) => Some(desired),
+            Ok((desired, found)) => {
+                warnings.extend(found);
+                Some(desired)
+            }
             Err(found) => {
                 diagnostics.extend(found);
                 None
@@ -235,7 +241,7 @@ fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnost
         code: SettingsFault::CODE,
         message: fault.message,
         primary: Label {
-            source: Arc::clone(file),
+            source: file.readable(),
             span: fault.span.unwrap_or(0..0),
             text: String::new(),
         },

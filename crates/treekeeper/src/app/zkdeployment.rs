@@ -2,7 +2,6 @@
 //!
 //! So a host can change its agent without changing its configuration, and change back.
 
-use std::fs;
 use std::path::Path;
 
 use treekeeper_core::model::printable;
@@ -10,6 +9,7 @@ use treekeeper_core::model::printable;
 use super::config::AgentKeys;
 use super::file_error::FileError;
 use super::problem::Problem;
+use super::text_file::read_clean;
 
 const SECTION: &str = "zkdeployment";
 /// What a value begins with that is in a file of its own.
@@ -20,7 +20,7 @@ const IN_A_FILE: &str = "file://";
 /// # Errors
 /// A file that can't be read, without the section, or without the two keys that the original needs.
 pub(super) fn over(keys: &AgentKeys, file: &Path) -> Result<AgentKeys, Problem> {
-    let text = fs::read_to_string(file).map_err(|error| FileError::reading(file, error))?;
+    let text = read_clean(file).map_err(|error| FileError::reading(file, error))?;
     let wrong =
         |why: String| Problem::configuration(format!("{}: {why}", printable(&file.to_string_lossy())));
     let found = section(&text).ok_or_else(|| wrong(format!("there is no section [{SECTION}]")))?;
@@ -44,7 +44,7 @@ fn read(value: &str) -> Result<String, Problem> {
     match value.strip_prefix(IN_A_FILE).filter(|path| path.starts_with('/')) {
         None => Ok(value.to_owned()),
         Some(path) => {
-            let text = fs::read_to_string(path).map_err(|error| FileError::reading(path.as_ref(), error))?;
+            let text = read_clean(path.as_ref()).map_err(|error| FileError::reading(path.as_ref(), error))?;
             Ok(text.trim().to_owned())
         }
     }
@@ -83,6 +83,8 @@ fn section(text: &str) -> Option<Vec<(String, String)>> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

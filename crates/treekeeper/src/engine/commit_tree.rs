@@ -140,7 +140,7 @@ impl Reading<'_> {
         }
         let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
         let mounted = mounted(desired, mounts, self.rules, &mut files).map_err(failure)?;
-        mounted.map_err(NoTree::Invalid)
+        mounted.map(|(desired, _)| desired).map_err(NoTree::Invalid)
     }
 }
 

@@ -11,6 +11,9 @@ use crate::git::{Below, Entry, EntryKind, FileSink, GitError};
 /// A chunk of memory takes no further file from this size on.
 const CHUNK_BYTES: usize = 64 << 20;
 
+/// The tree with its mounts and the warnings about them, or the errors.
+type Outcome = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
+
 /// Returns the tree with these mounts, or everything that is wrong with them.
 ///
 /// # Errors
@@ -20,7 +23,7 @@ pub fn mounted(
     declared: Vec<Declared>,
     rules: &Rules,
     files: &mut dyn Below,
-) -> Result<Result<DesiredTree, Vec<Diagnostic>>, GitError> {
+) -> Result<Outcome, GitError> {
     let refused = layer::refused(&declared);
     if !refused.is_empty() {
         return Ok(Err(refused));

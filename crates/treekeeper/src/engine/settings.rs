@@ -127,6 +127,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     if file.bytes.len() > BYTES_MAX {
         return Err(whole(&format!("it has more than {BYTES_MAX} bytes")));
     }
+    let file = &file.readable();
     let text = std::str::from_utf8(&file.bytes).map_err(|_| whole("it is not UTF-8"))?;
     let settings: Settings = toml::from_str(text)
         .map_err(|error| SettingsFault::new(&error.message().replace('\n', "; "), error.span()))?;
@@ -172,7 +173,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
 }
 
 fn of_one(file: SourceFile, revision: &Revision) -> Result<RepositorySettings, Failure> {
-    let file = Arc::new(file);
+    let file = Arc::new(file).readable();
     repository_settings(&file).map_err(|fault| {
         let line = |span: Range<usize>| {
             let before = &file.bytes[..span.start.min(file.bytes.len())];

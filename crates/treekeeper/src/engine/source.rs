@@ -328,7 +328,8 @@ impl RepositorySource {
     ) -> Result<Result<DesiredTree, Vec<Diagnostic>>, Failure> {
         let limits = self.limits.clone();
         let mut files = OfCommit::new(self.mirror()?, revision, &limits).in_directories();
-        mounted(desired, mounts, rules, &mut files).map_err(failure)
+        let mounted = mounted(desired, mounts, rules, &mut files).map_err(failure)?;
+        Ok(mounted.map(|(desired, _)| desired))
     }
 
     /// Returns the tree that the files at `revision` desire, if the mirror has the commit: the remote is not asked.
@@ -384,9 +385,9 @@ impl RepositorySource {
     /// # Errors
     /// A mirror that cannot be read.
     pub fn blame(&mut self, revision: &Revision, file: &str, line: usize) -> Result<Blamed, Failure> {
-        self.mirror_with(revision)?
-            .blame(revision, file, line)
-            .map_err(failure)
+        let blamed = self.mirror_with(revision)?.blame(revision, file, line);
+        // To git, a file whose lines end in a carriage return alone has only one line.
+        blamed.or_else(|error| self.last_change(revision, file).map_err(|_| failure(error)))
     }
 
     /// Returns a mounted file.

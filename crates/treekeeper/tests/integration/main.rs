@@ -23,6 +23,7 @@ mod git;
 mod git_content;
 mod git_mirror;
 mod git_transport;
+mod java_properties;
 mod literals;
 mod operating;
 mod other_clients;

@@ -1,26 +1,42 @@
 //! Files of keys as leaves: each key is a path, each scalar a text, spelled as the file has it.
 //!
-//! Nothing is interpreted: `true`, `1.50` and dates stay what they are, and what has no single meaning is refused.
+//! `java.util.Properties` and Spring Boot are the reference for the structure. Values are never interpreted: `true`,
+//! `1.50` and dates stay what they are, and what has no single meaning is refused.
 
+mod document;
+mod fault;
+mod json;
+mod merge;
 mod print;
+mod profiles;
 mod properties;
 #[cfg(test)]
 mod tests;
 mod yaml;
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
 pub use print::print_leaves;
 
+use self::fault::Fault;
 use super::LayerLimits;
 use crate::code::Code;
-use crate::model::{Separator, check_name};
-use crate::treefile::{Diagnostic, Label, SourceFile};
+use crate::model::{Mount, check_name};
+use crate::treefile::{Diagnostic, SourceFile};
 
 /// The most that is said about one file.
 const DIAGNOSTICS_MAX: usize = 100;
+
+/// What a file of keys defines, after its documents are merged.
+#[derive(Clone, Debug)]
+pub struct Leaves {
+    /// The file that places refer to: see [`SourceFile::readable`].
+    pub source: Arc<SourceFile>,
+    pub leaves: Vec<Leaf>,
+    pub warnings: Vec<Diagnostic>,
+}
 
 /// A key and its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,41 +48,12 @@ pub struct Leaf {
     pub at: Range<usize>,
 }
 
-/// Something that is wrong with a file of keys.
-struct Fault {
-    code: Code,
-    message: String,
-    at: Range<usize>,
-    help: &'static str,
-}
-
-impl Fault {
-    fn syntax(message: impl Into<String>, at: Range<usize>) -> Fault {
-        Fault {
-            code: Code::BAD_LEAVES,
-            message: message.into(),
-            at,
-            help: "write keys with one text each, nested as you like",
-        }
-    }
-
-    fn ambiguous(message: impl Into<String>, at: Range<usize>) -> Fault {
-        Fault {
-            code: Code::AMBIGUOUS_LEAF,
-            message: message.into(),
-            at,
-            help: "write each key once, with its value in its place",
-        }
-    }
-
-    fn of_yaml(message: &str, at: Range<usize>) -> Fault {
-        Fault {
-            code: Code::ANCHOR_OR_TAG,
-            message: message.to_owned(),
-            at,
-            help: "write each value out in its place, in one document",
-        }
-    }
+/// What the reader of one format found.
+#[derive(Default)]
+struct Reading {
+    documents: Vec<Vec<Leaf>>,
+    /// Errors and warnings.
+    faults: Vec<Fault>,
 }
 
 /// Returns the leaves of a file whose name says how it is written, or everything that is wrong with it.
@@ -74,103 +61,140 @@ impl Fault {
 /// Every znode between a leaf and the mount is left to the caller.
 pub fn leaves(
     file: &Arc<SourceFile>,
-    separator: Separator,
+    mount: &Mount,
     limits: &LayerLimits,
-) -> Result<Vec<Leaf>, Vec<Diagnostic>> {
-    let text = std::str::from_utf8(&file.bytes).map_err(|error| {
-        let at = error.valid_up_to();
-        let fault = Fault {
+) -> Result<Leaves, Vec<Diagnostic>> {
+    let source = file.readable();
+    let diagnostics = |faults: Vec<Fault>| {
+        let shown = faults.into_iter().take(DIAGNOSTICS_MAX);
+        shown.map(|fault| fault.in_file(&source)).collect::<Vec<_>>()
+    };
+    let Reading { documents, faults } =
+        read(&source, mount, limits).map_err(|fault| diagnostics(vec![fault]))?;
+    let (warnings, errors): (Vec<_>, Vec<_>) = faults.into_iter().partition(|fault| fault.code.is_warning());
+    if !errors.is_empty() {
+        return Err(diagnostics(errors));
+    }
+    let leaves = applied(documents, mount, limits).map_err(diagnostics)?;
+    let warnings = diagnostics(warnings);
+    Ok(Leaves {
+        source,
+        leaves,
+        warnings,
+    })
+}
+
+/// Returns the leaves of several layers together, the lowest layer first, or what is wrong with that.
+pub(super) fn overlaid(layers: Vec<Leaves>) -> Result<Vec<Leaf>, Vec<Diagnostic>> {
+    let (sources, leaves): (Vec<_>, Vec<_>) = layers.into_iter().map(|it| (it.source, it.leaves)).unzip();
+    merge::merge(leaves).map_err(|(layer, fault)| vec![fault.in_file(&sources[layer])])
+}
+
+fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Reading, Fault> {
+    // The YAML parser would stop there, and Java would take UTF-16 for keys.
+    if let Some(at) = memchr::memchr(0, &file.bytes) {
+        return Err(Fault {
+            code: Code::NUL_BYTE,
+            message: "the file has a NUL byte".to_owned(),
+            at: at..at + 1,
+            help: "save the file as UTF-8 text; for binary files there is layout `files`",
+        });
+    }
+    let text = || {
+        std::str::from_utf8(&file.bytes).map_err(|error| Fault {
             code: Code::NOT_UTF8,
             message: "the file is not UTF-8".to_owned(),
-            at: at..at,
+            at: error.valid_up_to()..error.valid_up_to(),
             help: "save the file as UTF-8",
-        };
-        vec![diagnostic(file, fault)]
-    })?;
-    let (found, mut faults) = match file.name.rsplit('.').next() {
-        Some("yaml" | "yml") => yaml::read(text, separator, limits),
-        Some("json") => yaml::read(&yaml::of_json(text), separator, limits),
-        Some("properties") => properties::read(text, separator),
-        _ => {
-            let fault = Fault {
-                help: "layout `leaves` takes .yaml, .yml, .json and .properties; for other files there is `files`",
-                ..Fault::syntax("the name of the file doesn't say how its keys are written", 0..0)
-            };
-            (Vec::new(), vec![fault])
-        }
+        })
     };
-    if faults.is_empty() {
-        faults = conflicts(&found, limits);
+    match file.name.to_ascii_lowercase().rsplit('.').next() {
+        Some("yaml" | "yml") => Ok(yaml::read(text()?, mount.separator, limits)),
+        Some("json") => json::read(text()?, mount.separator, limits),
+        Some("properties") => properties::read(&file.bytes, mount.separator),
+        _ => Err(
+            Fault::syntax("the name of the file doesn't say how its keys are written", 0..0).with_help(
+                "layout `leaves` takes .yaml, .yml, .json and .properties; for other files there is `files`",
+            ),
+        ),
     }
+}
+
+/// Returns the merged leaves of the documents that apply to the mount.
+fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Result<Vec<Leaf>, Vec<Fault>> {
+    if documents.iter().all(Vec::is_empty) {
+        return Err(vec![Fault::syntax("there is no key in the file", 0..0)]);
+    }
+    let (mut active, mut faults) = (Vec::new(), Vec::new());
+    for document in documents {
+        faults.extend(repeated(&document));
+        match profiles::select(document, mount.profiles.as_deref()) {
+            Ok(leaves) => active.push(leaves),
+            Err(fault) => faults.push(fault),
+        }
+    }
+    if !faults.is_empty() {
+        return Err(faults);
+    }
+    let leaves = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
+    if leaves.is_empty() {
+        let fault = Fault::syntax("no key of the file applies to the mount's profiles", 0..0);
+        return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);
+    }
+    let faults: Vec<Fault> = leaves.iter().filter_map(|leaf| unfit(leaf, limits)).collect();
     match faults.is_empty() {
-        true => Ok(found),
-        false => Err(faults
-            .into_iter()
-            .take(DIAGNOSTICS_MAX)
-            .map(|fault| diagnostic(file, fault))
-            .collect()),
+        true => Ok(leaves),
+        false => Err(faults),
     }
 }
 
-/// Returns which leaves can't be znodes, or not beside the others.
-fn conflicts(leaves: &[Leaf], limits: &LayerLimits) -> Vec<Fault> {
-    let mut faults = Vec::new();
-    let mut known: HashMap<&str, &Leaf> = HashMap::with_capacity(leaves.len());
-    for leaf in leaves {
-        if let Some(name) = leaf.path.split('/').find(|name| check_name(name).is_err()) {
-            faults.push(Fault {
-                code: Code::BAD_FILE_NAME,
-                message: format!("no znode can have the name {name}"),
-                at: leaf.at.clone(),
-                help: "names are not empty, and have no control characters",
-            });
-        }
-        let (bytes, allowed) = (leaf.text.len(), limits.node_data_bytes);
-        if bytes > allowed {
-            faults.push(Fault {
-                code: Code::DATA_TOO_LONG,
-                message: format!(
-                    "the text of {} has {bytes} bytes, and a znode at most {allowed}",
-                    leaf.path
-                ),
-                at: leaf.at.clone(),
-                help: "the limit is configured as limits.node_data_bytes",
-            });
-        }
-        if known.insert(&leaf.path, leaf).is_some() {
-            let message = format!("{} is there already", leaf.path);
-            faults.push(Fault::ambiguous(message, leaf.at.clone()));
-        }
-    }
-    for leaf in leaves {
-        let above = leaf.path.match_indices('/').map(|(end, _)| &leaf.path[..end]);
-        if let Some(parent) = above.filter_map(|path| known.get(path)).next() {
-            let message = format!("{} has a text and keys below it", parent.path);
-            faults.push(Fault::ambiguous(message, leaf.at.clone()));
-        }
-    }
-    faults
+/// Returns the faults of keys in one document that are spelled differently but name the same znode.
+fn repeated(document: &[Leaf]) -> Vec<Fault> {
+    let mut known = HashSet::with_capacity(document.len());
+    let again = document.iter().filter(|leaf| !known.insert(&leaf.path));
+    again
+        .map(|leaf| Fault::ambiguous(format!("{} is there already", leaf.path), leaf.at.clone()))
+        .collect()
 }
 
-fn diagnostic(file: &Arc<SourceFile>, fault: Fault) -> Diagnostic {
-    Diagnostic {
-        code: fault.code,
-        message: fault.message,
-        primary: Label {
-            source: Arc::clone(file),
-            span: fault.at,
-            text: String::new(),
-        },
-        secondary: None,
-        help: Some(fault.help.to_owned()),
+/// Returns why a leaf can't be a znode.
+fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
+    if let Some(name) = leaf.path.split('/').find(|name| check_name(name).is_err()) {
+        return Some(Fault {
+            code: Code::BAD_FILE_NAME,
+            message: match name {
+                "" => "a part of the key is empty, and a znode needs a name".to_owned(),
+                name => format!("no znode can have the name {name}"),
+            },
+            at: leaf.at.clone(),
+            help: "names are not empty, and have no control characters",
+        });
     }
-}
-
-/// Returns the path of a key below that of its parent, which is empty at the top; `None` if the key holds the separator.
-fn below(parent: &str, key: &str, separator: Separator) -> Option<String> {
-    let sign = separator.sign();
-    (!key.contains(sign)).then(|| match parent {
-        "" => key.to_owned(),
-        parent => format!("{parent}{sign}{key}"),
+    let (bytes, allowed) = (leaf.text.len(), limits.node_data_bytes);
+    (bytes > allowed).then(|| Fault {
+        code: Code::DATA_TOO_LONG,
+        message: format!(
+            "the text of {} has {bytes} bytes, and a znode at most {allowed}",
+            leaf.path
+        ),
+        at: leaf.at.clone(),
+        help: "the limit is configured as limits.node_data_bytes",
     })
+}
+
+/// Returns the fault of a key with a slash, which would become several znodes and be read back as another key.
+fn slash_in_key(key: &str, at: Range<usize>) -> Fault {
+    Fault::ambiguous(format!("the key {key} holds /, which separates keys"), at)
+        .with_help("the name of a znode cannot contain a slash: rename the key")
+}
+
+/// Returns whether a key has a slash between brackets, where Spring takes every character literally.
+fn has_slash_in_brackets(key: &str) -> bool {
+    let mut bracketed = key.split('[').skip(1).filter_map(|rest| rest.split_once(']'));
+    bracketed.any(|(inside, _)| inside.contains('/'))
+}
+
+/// Returns the name of the property that Spring reads from the znode at this path.
+fn property_name(path: &str) -> String {
+    path.replace('/', ".").replace(".[", "[")
 }

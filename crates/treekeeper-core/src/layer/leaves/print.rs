@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::profiles::activation;
 use crate::layer::LayerLimits;
 use crate::model::{LiveTree, NodeId, check_name};
 use crate::treefile::LeftOut;
@@ -35,7 +36,7 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
         let has_children = tree
             .children(id)
             .any(|child| tree.content(child).ephemeral_owner.is_none());
-        if let Some(reason) = reason(tree, id, has_children, limits) {
+        if let Some(reason) = reason(tree, (start, id), limits) {
             printed.left_out.push(LeftOut {
                 path: tree.path(id),
                 below: tree.walk_from(id).count() - 1,
@@ -44,35 +45,32 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
             continue;
         }
         let text = std::str::from_utf8(&node.data).unwrap_or_default();
-        let space = if text.is_empty() { "" } else { " " };
+        let (indent, name) = ("  ".repeat(depth), scalar(tree.name(id)));
         // Writing to a string never fails.
-        let _ = writeln!(
-            printed.text,
-            "{:indent$}{}:{space}{}",
-            "",
-            scalar(tree.name(id)),
-            if text.is_empty() {
-                String::new()
-            } else {
-                scalar(text)
-            },
-            indent = depth * 2
-        );
+        let _ = match text {
+            "" => writeln!(printed.text, "{indent}{name}:"),
+            text if has_children => {
+                writeln!(printed.text, "{indent}{name}:\n{indent}  \"\": {}", scalar(text))
+            }
+            text => writeln!(printed.text, "{indent}{name}: {}", scalar(text)),
+        };
         stack.extend(children(id, depth + 1));
     }
     printed
 }
 
-/// Returns why a znode can't be a key with its text, or with keys below it.
-fn reason(tree: &LiveTree, id: NodeId, has_children: bool, limits: &LayerLimits) -> Option<String> {
+/// Returns why a znode below `start` can't be a key.
+fn reason(tree: &LiveTree, (start, id): (NodeId, NodeId), limits: &LayerLimits) -> Option<String> {
     let node = tree.content(id);
+    let path = tree.path(id);
+    let key = path.as_str()[tree.path(start).as_str().len()..].trim_start_matches('/');
     let (bytes, allowed) = (node.data.len(), limits.node_data_bytes);
     if node.is_unread() {
         Some("it may not be read".to_owned())
     } else if let Err(error) = check_name(tree.name(id)) {
         Some(error.to_string())
-    } else if has_children && !node.data.is_empty() {
-        Some("it has a text and children, and a key has only one of them".to_owned())
+    } else if activation(key, &String::from_utf8_lossy(&node.data)).is_some() {
+        Some("as a key it would select the profiles for which the file applies".to_owned())
     } else if bytes > allowed {
         Some(format!(
             "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"

@@ -1,5 +1,7 @@
 //! Files of keys: what is read, what is refused and where, and that what is printed reads back.
 
+mod spring;
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -7,34 +9,45 @@ use proptest::prelude::*;
 use super::*;
 use crate::model::{DataVersion, LiveNode, LiveTree, Tree};
 
-fn read(name: &str, text: &str, separator: Separator) -> Result<Vec<Leaf>, Vec<Diagnostic>> {
+/// Reads a file with a mount that has these further keys.
+fn read(name: &str, bytes: &[u8], keys: &str) -> Result<Leaves, Vec<Diagnostic>> {
     let file = SourceFile {
         name: name.to_owned(),
-        bytes: text.as_bytes().to_vec(),
+        bytes: bytes.to_vec(),
     };
-    leaves(&Arc::new(file), separator, &LayerLimits::default())
+    let mount = format!(r#"{{"at":"/a","from":"{name}","layout":"leaves"{keys}}}"#);
+    leaves(
+        &Arc::new(file),
+        &serde_json::from_str(&mount).unwrap(),
+        &LayerLimits::default(),
+    )
 }
 
-fn reported(name: &str, text: &str, separator: Separator) -> String {
-    match read(name, text, separator) {
-        Ok(leaves) => {
-            let line = |leaf: &Leaf| format!("{} = {:?}", leaf.path, leaf.text);
-            leaves.iter().map(line).collect::<Vec<_>>().join("\n")
-        }
-        Err(found) => {
-            let said = found.iter().map(|one| {
-                let (line, column) = one.place();
-                format!("{} {line}:{column} {}", one.code, one.message)
-            });
-            said.collect::<Vec<_>>().join("\n")
-        }
+const SLASH: &str = "";
+const DOT: &str = r#","separator":".""#;
+
+fn lines(leaves: &[Leaf], diagnostics: &[Diagnostic]) -> String {
+    let leaves = leaves
+        .iter()
+        .map(|leaf| format!("{} = {:?}", leaf.path, leaf.text));
+    let said = diagnostics.iter().map(|one| {
+        let (line, column) = one.place();
+        format!("{} {line}:{column} {}", one.code, one.message)
+    });
+    leaves.chain(said).collect::<Vec<_>>().join("\n")
+}
+
+fn reported(name: &str, text: impl AsRef<[u8]>, keys: &str) -> String {
+    match read(name, text.as_ref(), keys) {
+        Ok(read) => lines(&read.leaves, &read.warnings),
+        Err(found) => lines(&[], &found),
     }
 }
 
 #[test]
 fn scalars_are_spelled_as_the_file_has_them() {
     let text = "# Spring\nserver:\n  port: 8080\n  ratio: 1.50\n  since: 2026-01-02\n  on: true\n  quoted: \"a\\n'b'\"\n  none:\n  empty: {}\n  text: |\n    one\n    two\nhosts: [a, {b: 1}]\n";
-    insta::assert_snapshot!(reported("a.yaml", text, Separator::Slash), @r#"
+    insta::assert_snapshot!(reported("a.yaml", text, SLASH), @r#"
     server/port = "8080"
     server/ratio = "1.50"
     server/since = "2026-01-02"
@@ -46,7 +59,7 @@ fn scalars_are_spelled_as_the_file_has_them() {
     hosts[0] = "a"
     hosts[1]/b = "1"
     "#);
-    insta::assert_snapshot!(reported("a.yaml", text, Separator::Dot), @r#"
+    insta::assert_snapshot!(reported("a.yaml", text, DOT), @r#"
     server.port = "8080"
     server.ratio = "1.50"
     server.since = "2026-01-02"
@@ -62,19 +75,19 @@ fn scalars_are_spelled_as_the_file_has_them() {
 
 #[test]
 fn json_and_properties_are_read_the_same_way() {
-    insta::assert_snapshot!(reported("a.json", "{\n\t\"a\": {\"b\": 1.50, \"c\": null},\n\t\"smile\": \"\\ud83d\\ude00 \\\\u0041\"\n}\n", Separator::Slash), @r#"
+    insta::assert_snapshot!(reported("a.json", "{\n\t\"a\": {\"b\": 1.50, \"c\": null},\n\t\"smile\": \"\\ud83d\\ude00 \\\\u0041\"\n}\n", SLASH), @r#"
     a/b = "1.50"
     a/c = ""
     smile = "😀 \\u0041"
     "#);
     let text = "# comment\n! another\nserver.port=8080\nserver.host : a b \\\n    c\nempty\nodd\\ key\\=x = \\u00e9\\t\n";
-    insta::assert_snapshot!(reported("a.properties", text, Separator::Slash), @r#"
+    insta::assert_snapshot!(reported("a.properties", text, SLASH), @r#"
     server/port = "8080"
     server/host = "a b c"
     empty = ""
     odd key=x = "é\t"
     "#);
-    insta::assert_snapshot!(reported("a.properties", text, Separator::Dot), @r#"
+    insta::assert_snapshot!(reported("a.properties", text, DOT), @r#"
     server.port = "8080"
     server.host = "a b c"
     empty = ""
@@ -84,12 +97,10 @@ fn json_and_properties_are_read_the_same_way() {
 
 #[test]
 fn what_has_no_single_meaning_is_refused_with_its_place() {
-    let of = |text: &str| reported("a.yaml", text, Separator::Slash);
+    let of = |text: &str| reported("a.yaml", text, SLASH);
     insta::assert_snapshot!([
         of("a: 1\nb: 2\na: 3\n"),
-        of("a: &x 1\nb: *x\n"),
         of("a: !!int 1\n"),
-        of("a: 1\n---\nb: 2\n"),
         of("a/b: 1\n"),
         of("? [a]\n: 1\n"),
         of("- a\n"),
@@ -100,18 +111,35 @@ fn what_has_no_single_meaning_is_refused_with_its_place() {
         of("\"\": 1\n"),
         of("..: 1\n"),
         of("a: [1]\n'a[0]': 2\n"),
-        reported("a.yaml", "a.b: 1\n", Separator::Dot),
-        reported("a.properties", "a=1\na.b=2\n", Separator::Slash),
-        reported("a.properties", "a=1\na=2\n", Separator::Dot),
-        reported("a.properties", "a..b=1\n=2\nc=\\u12\n", Separator::Slash),
-        reported("a.ini", "a=1\n", Separator::Slash),
-        reported("a.yaml", &"[".repeat(10_000), Separator::Slash),
-        reported("a.yaml", &format!("a: {}", "[".repeat(10_000)), Separator::Slash),
+        of("a: {\"\": {b: 1}}\n"),
+        of("a: 1\n\0b: 2\n"),
+        of("a: 1\n---\ntext\n"),
+        reported("a.yaml", "a.b: 1\na: {b: 2}\n", DOT),
+        reported("a.yaml", "cors: {'[/api]': 1}\n", DOT),
+        reported("a.properties", "cors[/api]=1\n", DOT),
+        reported("a.properties", "a.b=1\na/b=2\n", SLASH),
+        reported("a.properties", "a..b=1\n", SLASH),
+        reported("a.properties", "a=\\u+041\nb=\\ud83d\n", SLASH),
+        reported("a.properties", "a\0=\x001\0", SLASH),
+        reported("a.properties", "<<<<<<< HEAD\na=1\n=======\na=2\n>>>>>>> topic\n", SLASH),
+        reported("a.properties", "<?xml version='1.0'?>\n<properties/>\n", SLASH),
+        reported("a.properties", "{\n  \"a\": 1\n}\n", SLASH),
+        reported("a.json", "{\n  \"port\": 80 // for now\n}\n", SLASH),
+        reported("a.json", "{\"a\": 1,}", SLASH),
+        reported("a.json", "{'a': 1}", SLASH),
+        reported("a.json", "{\"a\": tru}", SLASH),
+        reported("a.json", "{\"a\": \"\\ud83d\"}", SLASH),
+        reported("a.json", "{\"a\": 1}\n{\"b\": 2}", SLASH),
+        reported("a.json", "{\"a\": 1, \"a\": 2}", SLASH),
+        reported("a.json", "a: 1\n", SLASH),
+        reported("a.json", format!("{{\"a\":{}{}}}", "[".repeat(10_000), "]".repeat(10_000)), SLASH),
+        reported("a.properties", "a..b=1\n=2\nc=\\u12\n", SLASH),
+        reported("a.ini", "a=1\n", SLASH),
+        reported("a.yaml", "[".repeat(10_000), SLASH),
+        reported("a.yaml", format!("a: {}", "[".repeat(10_000)), SLASH),
     ].join("\n"), @r"
     TK1308 3:1 the key a is there already
-    TK1310 1:4 an anchor gives a value a second place
     TK1310 1:4 a tag changes what a value means
-    TK1310 2:1 the file has several documents
     TK1308 1:1 the key a/b holds /, which separates keys
     TK1307 1:3 a key is a text, not a map or a list
     TK1307 1:1 the file is a list, not keys
@@ -122,11 +150,31 @@ fn what_has_no_single_meaning_is_refused_with_its_place() {
     TK1307 1:1 a key is empty
     TK1306 1:1 no znode can have the name ..
     TK1308 2:1 a[0] is there already
-    TK1308 1:1 the key a.b holds ., which separates keys
-    TK1308 2:1 a has a text and keys below it
-    TK1308 2:1 a is there already
+    TK1307 1:5 a key is empty
+    TK0112 2:1 the file has a NUL byte
+    TK1307 3:1 the file is one text, not keys
+    TK1308 2:5 a.b is there already
+    TK1308 1:8 the key [/api] holds /, which separates keys
+    TK1308 1:1 the key cors[/api] holds /, which separates keys
+    TK1308 2:1 a/b is there already
+    TK1306 1:1 a part of the key is empty, and a znode needs a name
+    TK1307 1:1 \u is not followed by four hexadecimal digits
+    TK1307 2:1 a \u escape is half of a surrogate pair
+    TK0112 1:2 the file has a NUL byte
+    TK0117 1:1 a merge conflict was committed unresolved
+    TK1307 1:1 the file is XML or HTML, not properties
+    TK1307 1:1 the file is JSON, not properties
+    TK1307 2:14 the file is not JSON: it has a comment
+    TK1307 1:9 the file is not JSON: it has a trailing comma
+    TK1307 1:2 the file is not JSON: key must be a string
+    TK1307 1:10 the file is not JSON: expected ident
+    TK1307 1:14 the file is not JSON: unexpected end of hex escape
+    TK1307 2:1 the file is not JSON: trailing characters
+    TK1308 1:10 the key a is there already
+    TK1307 1:1 the file is not JSON: expected value
+    TK1307 1:261 it is nested more than 256 times
     TK1307 2:1 the line has no key
-    TK1307 3:1 \u is followed by four hexadecimal digits
+    TK1307 3:1 \u is not followed by four hexadecimal digits
     TK1307 1:1 the name of the file doesn't say how its keys are written
     TK1307 1:256 recursion limit exceeded
     TK1307 1:259 recursion limit exceeded
@@ -143,16 +191,12 @@ fn live(nodes: &BTreeMap<String, String>) -> LiveTree {
     for (path, data) in nodes {
         let mut at = tree.root();
         for name in path.split('/') {
-            // Only leaves have texts.
-            tree.content_mut(at).data = b"".as_slice().into();
             at = match tree.child(at, name) {
                 Some(child) => child,
                 None => tree.add(at, name, node("")),
             };
         }
-        if tree.children(at).is_empty() {
-            tree.content_mut(at).data = data.as_bytes().into();
-        }
+        tree.content_mut(at).data = data.as_bytes().into();
     }
     tree
 }
@@ -160,17 +204,17 @@ fn live(nodes: &BTreeMap<String, String>) -> LiveTree {
 proptest! {
     #[test]
     fn what_is_printed_is_read_back_as_the_same_texts(
-        nodes in prop::collection::btree_map("(null|~|[a-c: é#'\\-]{1,3})(/[a-c.]{1,3}x){0,2}", "(null|~|- a|[ -~\\n\\té\u{2028}]{0,6})", 1..10)
+        nodes in prop::collection::btree_map("(null|~|<<|a|a\\[0\\]|[a-c: é#'\\-]{1,3})(/(x|[a-c.]{1,3}x)){0,2}", "(null|~|- a|[ -~\\n\\té\u{2028}]{0,6})", 1..10)
     ) {
         let live = live(&nodes);
         let printed = print_leaves(&live, live.root(), &LayerLimits::default());
         prop_assert!(printed.left_out.is_empty(), "{:?}", printed.left_out);
-        let read = read("a.yaml", &printed.text, Separator::Slash);
+        let read = read("a.yaml", printed.text.as_bytes(), SLASH);
         let read = read.map_err(|found| found[0].render());
         prop_assert!(read.is_ok(), "{}\n{}", read.unwrap_err(), printed.text);
-        let mut read: Vec<(String, String)> = read.unwrap().into_iter().map(|leaf| (leaf.path, leaf.text)).collect();
+        let mut read: Vec<(String, String)> = read.unwrap().leaves.into_iter().map(|leaf| (leaf.path, leaf.text)).collect();
         read.sort();
-        let ids = live.walk().filter(|id| live.children(*id).is_empty());
+        let ids = live.walk().filter(|id| live.children(*id).is_empty() || !live.content(*id).data.is_empty());
         let text = |id| (live.path(id).as_str()[1..].to_owned(), String::from_utf8(live.content(id).data.to_vec()).unwrap());
         let mut expected: Vec<(String, String)> = ids.map(text).collect();
         expected.sort();
@@ -180,7 +224,8 @@ proptest! {
 
 #[test]
 fn znodes_that_no_key_can_be_are_named() {
-    let nodes = [("a", "1"), ("b", "")].map(|(path, data)| (path.to_owned(), data.to_owned()));
+    let nodes = [("a", "1"), ("a/x", "2"), ("b", ""), ("spring/profiles", "dev")]
+        .map(|(path, data)| (path.to_owned(), data.to_owned()));
     let mut tree = live(&BTreeMap::from(nodes));
     let (a, b) = (
         tree.child(tree.root(), "a").unwrap(),
@@ -198,9 +243,14 @@ fn znodes_that_no_key_can_be_are_named() {
         .left_out
         .iter()
         .map(|one| format!("{} {}: {}\n", one.path, one.below, one.reason));
-    insta::assert_snapshot!(said.collect::<String>() + &printed.text, @"
-    /a 1: it has a text and children, and a key has only one of them
+    insta::assert_snapshot!(said.collect::<String>() + &printed.text, @r#"
+    /a/below 0: its data are not UTF-8
     /b/bytes 0: its data are not UTF-8
+    /spring/profiles 0: as a key it would select the profiles for which the file applies
+    a:
+      "": 1
+      x: 2
     b:
-    ");
+    spring:
+    "#);
 }

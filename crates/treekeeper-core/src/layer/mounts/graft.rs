@@ -3,48 +3,55 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::refusal;
 use super::{DIAGNOSTICS_MAX, Declared, MountedFile};
+use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
 use crate::model::{
-    DesiredNode, DesiredTree, Layout, Mount, Mounted, NODE_DATA_FILE, NodeId, RootScope, SharedBytes,
-    ZnodePath,
+    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, RootScope, SharedBytes, ZnodePath,
+    printable,
 };
 use crate::treefile::{Diagnostic, SourceFile, is_lfs_pointer};
 
-/// Returns the tree with these mounts, each with its files, or everything that is wrong with them.
+/// The most warnings of one mount that plans and syncs print; `validate` prints the others too.
+const PLAN_WARNINGS_MAX: usize = 10;
+
+/// A mount with its files.
+type Layer = (Declared, Vec<MountedFile>);
+
+/// Returns the tree with these mounts, each with its files, and the warnings; or everything that is wrong with them.
 ///
 /// Of several directories of tree files, the mounts of later ones are layers over those of earlier ones at the same
 /// znode: by file, or by key.
 pub fn mount(
     desired: DesiredTree,
-    mut mounts: Vec<(Declared, Vec<MountedFile>)>,
+    mut mounts: Vec<Layer>,
     limits: &LayerLimits,
-) -> Result<DesiredTree, Vec<Diagnostic>> {
+) -> Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>> {
     let mut grafter = Grafter {
         desired,
         limits,
         found: Vec::new(),
     };
-    for (declared, files) in &mut mounts {
-        if declared.mount.layout == Layout::Leaves {
-            *files = grafter.leaves(declared, std::mem::take(files));
-        }
-    }
     // What is above comes first, so that only ancestors of mounts are ever made up.
     mounts.sort_by(|(left, _), (right, _)| left.mount.at.cmp(&right.mount.at));
-    let mut mounts = layered(mounts);
-    for place in 0..mounts.len() {
-        let files = std::mem::take(&mut mounts[place].1);
-        let (before, rest) = mounts.split_at(place);
-        if let Some(top) = grafter.top(&rest[0].0, before) {
-            grafter.files(&rest[0].0, top, files);
-            grafter.check(&rest[0].0, top);
+    let (mut before, mut all_warnings) = (Vec::new(), Vec::new());
+    for layers in mounts.chunk_by_mut(|(below, _), (above, _)| below.is_layer_below(above)) {
+        let (files, warnings) = match layers[0].0.mount.layout {
+            Layout::Files => joined_files(layers),
+            Layout::Leaves => grafter.joined_leaves(layers),
+        };
+        // What is wrong is reported where it was written last.
+        let declared = &layers[layers.len() - 1].0;
+        if let Some(top) = grafter.top(declared, &before, &warnings) {
+            grafter.files(declared, top, files);
+            grafter.check(declared, top);
         }
+        before.push(declared);
+        all_warnings.extend(warnings);
     }
     match grafter.found.is_empty() {
-        true => Ok(grafter.desired),
+        true => Ok((grafter.desired, all_warnings)),
         false => Err(grafter.found),
     }
 }
@@ -61,6 +68,11 @@ pub fn patch(
     limits: &LayerLimits,
 ) -> Option<DesiredTree> {
     let top = desired.tree.find(&declared.mount.at)?;
+    let mut changed = removed.iter().chain(written.iter().map(|file| &file.path));
+    if changed.any(|path| strays::pattern(path).is_some()) {
+        // The warning counts all of them.
+        return None;
+    }
     let mut grafter = Grafter {
         desired,
         limits,
@@ -85,29 +97,28 @@ pub fn patch(
     grafter.found.is_empty().then_some(grafter.desired)
 }
 
-/// Joins mounts at one znode that different settings files declare, the lowest layer first.
-fn layered(mounts: Vec<(Declared, Vec<MountedFile>)>) -> Vec<(Declared, Vec<MountedFile>)> {
-    let mut joined: Vec<(Declared, Vec<MountedFile>)> = Vec::with_capacity(mounts.len());
-    for (declared, files) in mounts {
-        match joined.last_mut() {
-            Some((below, all)) if below.is_layer_below(&declared) => {
-                *all = overlaid(std::mem::take(all), files, declared.mount.layout);
-                // What is wrong is reported where it was written last.
-                *below = declared;
-            }
-            _ => joined.push((declared, files)),
-        }
-    }
-    joined
+/// Returns the files of the layers at one znode together, and the warnings about them.
+fn joined_files(layers: &mut [Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
+    let warning = |(declared, files): &Layer| strays::warning(declared, files);
+    let warnings = layers.iter().filter_map(warning).collect();
+    let files = layers.iter_mut().map(|(_, files)| std::mem::take(files));
+    (files.reduce(overlaid).unwrap_or_default(), warnings)
+}
+
+/// Returns a warning as one line, without the excerpt that may hold a secret.
+fn one_line(warning: &Diagnostic) -> String {
+    let (file, line) = (&warning.primary.source.name, warning.place().0);
+    let help = warning.help.as_deref().unwrap_or_default();
+    printable(&format!("{file}:{line}: {}; {help}", warning.message)).into_owned()
 }
 
 /// Returns the data of all znodes that either set defines, those of `above` where both do.
 ///
 /// By znode and not by file, so that it doesn't matter which layers are joined first: a file over a directory, or the
 /// other way round, is a znode with data and children.
-fn overlaid(below: Vec<MountedFile>, above: Vec<MountedFile>, layout: Layout) -> Vec<MountedFile> {
+fn overlaid(below: Vec<MountedFile>, above: Vec<MountedFile>) -> Vec<MountedFile> {
     let znode = |MountedFile { path, data }| match path.strip_suffix(NODE_DATA_FILE) {
-        Some(directory) if layout == Layout::Files && (directory.is_empty() || directory.ends_with('/')) => {
+        Some(directory) if directory.is_empty() || directory.ends_with('/') => {
             (directory.trim_end_matches('/').to_owned(), data)
         }
         _ => (path, data),
@@ -126,11 +137,13 @@ struct Grafter<'a> {
 
 impl Grafter<'_> {
     /// Adds the znode of a mount, with the ancestors that no file defines; `None` if it is there already.
-    fn top(&mut self, declared: &Declared, before: &[(Declared, Vec<MountedFile>)]) -> Option<NodeId> {
+    fn top(&mut self, declared: &Declared, before: &[&Declared], warnings: &[Diagnostic]) -> Option<NodeId> {
         let at = &declared.mount.at;
         if self.desired.tree.find(at).is_some() {
-            let holds = |other: &&(Declared, Vec<MountedFile>)| at.is_within(&other.0.mount.at);
-            let first = before.iter().rev().find(holds).map(|(first, _)| first);
+            let first = before
+                .iter()
+                .copied()
+                .rfind(|other| at.is_within(&other.mount.at));
             self.found.push(refusal::twice(declared, at, first));
             return None;
         }
@@ -151,6 +164,7 @@ impl Grafter<'_> {
         self.desired.mounted.push(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
+            warnings: warnings.iter().take(PLAN_WARNINGS_MAX).map(one_line).collect(),
         });
         Some(node)
     }
@@ -179,28 +193,37 @@ impl Grafter<'_> {
         (!tree.children(directory).is_empty()).then_some(())
     }
 
-    /// Returns the keys of a file of leaves, each as if it were a file.
-    fn leaves(&mut self, declared: &Declared, files: Vec<MountedFile>) -> Vec<MountedFile> {
-        let Mount { from, separator, .. } = &declared.mount;
-        let mut all = Vec::new();
-        for MountedFile { path, data } in files {
-            if is_lfs_pointer(&data) {
-                self.found.push(refusal::lfs_pointer(declared, &path));
-                continue;
-            }
-            let file = Arc::new(SourceFile {
-                name: from.clone(),
-                bytes: data.to_vec(),
-            });
-            match leaves(&file, *separator, self.limits) {
-                Err(found) => self.found.extend(found),
-                Ok(leaves) => all.extend(leaves.into_iter().map(|leaf| MountedFile {
-                    path: leaf.path,
-                    data: leaf.text.into_bytes().into(),
-                })),
+    /// Returns the keys of the layers at one znode together, each as if it were a file, and the warnings about them.
+    fn joined_leaves(&mut self, layers: &[Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
+        let mut read = Vec::new();
+        for (declared, files) in layers {
+            for MountedFile { path, data } in files {
+                if is_lfs_pointer(data) {
+                    self.found.push(refusal::lfs_pointer(declared, path));
+                    continue;
+                }
+                let file = Arc::new(SourceFile {
+                    name: declared.mount.from.clone(),
+                    bytes: data.to_vec(),
+                });
+                match leaves::leaves(&file, &declared.mount, self.limits) {
+                    Err(found) => self.found.extend(found),
+                    Ok(leaves) => read.push(leaves),
+                }
             }
         }
-        all
+        let warnings = read.iter().flat_map(|it| it.warnings.clone()).collect();
+        let mut joined = leaves::overlaid(read).unwrap_or_else(|found| {
+            self.found.extend(found);
+            Vec::new()
+        });
+        // A key with a value must be added before its children.
+        joined.sort_unstable_by(|one, other| one.path.cmp(&other.path));
+        let file = |leaf: leaves::Leaf| MountedFile {
+            path: leaf.path,
+            data: leaf.text.into_bytes().into(),
+        };
+        (joined.into_iter().map(file).collect(), warnings)
     }
 
     /// Adds the files of a mount below its znode.

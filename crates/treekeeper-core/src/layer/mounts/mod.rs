@@ -5,6 +5,7 @@
 mod export;
 mod graft;
 mod refusal;
+mod strays;
 #[cfg(test)]
 mod tests;
 

@@ -22,7 +22,7 @@ fn diagnostic(code: Code, message: String, (declared, key, text): At<'_>, help: 
 type At<'a> = (&'a Declared, &'a str, &'a str);
 
 /// Returns the path of a file of a mount, as people know it.
-fn path(declared: &Declared, name: &str) -> String {
+pub(super) fn path(declared: &Declared, name: &str) -> String {
     match (declared.mount.from.as_str(), name) {
         (".", name) => name.to_owned(),
         (from, "") => from.to_owned(),

@@ -55,7 +55,7 @@ fn mounted(text: &str, mounts: &[&str], files: &[&str]) -> Result<DesiredTree, V
         }
     }
     match wrong.is_empty() {
-        true => mount(desired.unwrap(), made, &LayerLimits::default()),
+        true => mount(desired.unwrap(), made, &LayerLimits::default()).map(|(desired, _)| desired),
         false => Err(wrong),
     }
 }
@@ -146,9 +146,9 @@ fn files_that_can_be_no_znodes_are_named() {
         reported("", &["/a s"], &[pointer, "s/good=1"]),
         "TK0116 s/big is a pointer of Git LFS, not the file itself"
     );
-    let large = format!("s/large={}", "x".repeat(256 * 1024 + 1));
+    let large = format!("s/large={}", "x".repeat(1_040_001));
     insta::assert_snapshot!(reported("", &["/a s"], &[&large, "s/x\u{1}=1"]).replace('\u{1}', "^A"), @"
-    TK0406 s/large has 262145 bytes, and a znode at most 262144
+    TK0406 s/large has 1040001 bytes, and a znode at most 1040000
     TK1306 no znode can have the name of the file s/x^A
     ");
     insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 there is no file none, and no directory with files");
@@ -252,7 +252,9 @@ fn mounted_back(live: &LiveTree) -> Vec<(String, Vec<u8>)> {
 }
 
 fn mount_all(empty: DesiredTree, declared: Declared, files: Vec<MountedFile>) -> DesiredTree {
-    mount(empty, vec![(declared, files)], &LayerLimits::default()).unwrap()
+    mount(empty, vec![(declared, files)], &LayerLimits::default())
+        .unwrap()
+        .0
 }
 
 proptest! {

@@ -6,13 +6,16 @@
 use std::iter;
 use std::ops::Range;
 
+use crate::model::text_file::{readable, text_start};
 use crate::treefile::diagnostic::shown_line;
 use crate::treefile::secrets::secrets_in_file;
 
 /// Returns the first lines that differ between a file and its canonical form, at most `lines_max`, as `-` and `+`.
 ///
 /// Secrets are masked, also by the names in `secrets`.
-pub fn changes(before: &str, after: &str, lines_max: usize, secrets: &[String]) -> String {
+pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &[String]) -> String {
+    let before = readable(file);
+    let before = &*String::from_utf8_lossy(&before[text_start(&before)..]);
     let old = lines(before, secrets);
     let mut new = lines(after, secrets).into_iter();
     let first = old
@@ -20,6 +23,9 @@ pub fn changes(before: &str, after: &str, lines_max: usize, secrets: &[String]) 
         .position(|line| !line.text.trim().is_empty())
         .unwrap_or(old.len());
     let mut text = String::new();
+    if before.as_bytes() != file {
+        text.push_str("     the file has a byte order mark, or lines that end in a carriage return alone\n");
+    }
     let mut changed = 0;
     for (place, old) in old.iter().enumerate() {
         let new = if place < first { None } else { new.next() };
@@ -117,7 +123,7 @@ mod tests {
             bytes: text.into(),
         });
         let after = canonical(&source, &ParseLimits::default()).unwrap();
-        changes(text, &after, lines_max, &[])
+        changes(text.as_bytes(), &after, lines_max, &[])
     }
 
     #[test]
@@ -140,6 +146,10 @@ mod tests {
           and 3 more lines
         ");
         assert_eq!(reported("/a\n  x = 1\n", 4), "");
+        for text in ["\u{feff}/a\n  x = 1\n", "/a\r  x = 1\r"] {
+            let note = "the file has a byte order mark, or lines that end in a carriage return alone";
+            assert_eq!(reported(text, 4).trim(), note);
+        }
     }
 
     #[test]

@@ -123,7 +123,7 @@ fn a_line_that_would_grow_over_its_limit_is_reported() {
 
 fn line() -> impl Strategy<Value = String> {
     let sign = prop_oneof![Just("="), Just("->"), Just("=>"), Just(":"), Just("=="), Just("")];
-    let blank = || "[ \t\x0b\r]{0,2}";
+    let blank = || "[ \t\x0b]{0,2}";
     let statement = (
         "[ ]{0,3}",
         "[/a-c:=>-]{1,3}",
@@ -138,7 +138,7 @@ fn line() -> impl Strategy<Value = String> {
         });
     let ordinary = ("[ ]{0,3}", "/[a-e]|[f-k] ?= ?1|[l-p] ?-> ?/a|[q-t]=>/a b")
         .prop_map(|(indent, text)| indent + &text);
-    let silent = ("[ \t]{0,4}", "(#[ -~\u{e9}\r]{0,4})?\r?").prop_map(|(indent, text)| indent + &text);
+    let silent = ("[ \t]{0,4}", "(#[ -~\u{e9}]{0,4})?\r?").prop_map(|(indent, text)| indent + &text);
     prop_oneof![4 => ordinary, 1 => statement, 2 => silent]
 }
 
@@ -185,5 +185,41 @@ proptest! {
         let twice = canonical(&source(&once), &limits).map_err(|_| TestCaseError::fail("once is wrong"))?;
         prop_assert_eq!(&twice, &once, "{:?}", text);
         prop_assert!(once.lines().all(|line| Content::new(line).indent.is_multiple_of(2)));
+    }
+}
+
+#[test]
+fn byte_order_marks_and_line_endings_change_nothing() {
+    use crate::layer::{self, IndexedFile, Rules};
+
+    let said = |bytes: Vec<u8>| {
+        let name = "t.zk".to_owned();
+        let files = [Arc::new(SourceFile { name, bytes })];
+        let (desired, mut found) = layer::read(&files, &Rules::default());
+        found.extend(crate::treefile::warnings(&files[0]));
+        let tree = desired.unwrap().tree;
+        let nodes: Vec<_> = tree
+            .walk()
+            .map(|id| (tree.path(id), tree.content(id).data.to_vec()))
+            .collect();
+        let found: Vec<String> = found.iter().map(Diagnostic::render).collect();
+        let formatted = canonical(&files[0], &ParseLimits::default()).ok();
+        let tops = serde_json::to_value(IndexedFile::of(&files[0])).unwrap()["tops"].clone();
+        (
+            nodes,
+            found,
+            formatted.map(|text| text.replace("\r\n", "\n")),
+            tops,
+        )
+    };
+    for text in [
+        "# é\n/a\n  x = '''1\n2'''\n  day = 2026-01-02\n",
+        "/a : b\n  password = 'hunter2\n",
+        "/secrets\n  x = 2026-01-02\n",
+        "  /a\n/b\n",
+    ] {
+        for variant in crate::model::text_file::variants(text) {
+            assert_eq!(said(variant.clone()), said(text.into()), "{variant:?}");
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use super::{Diagnostic, Label};
 use crate::model::secret::MASK;
+use crate::model::text_file::text_start;
 use crate::model::unprintable;
 use crate::treefile::secrets::secrets_in_line;
 
@@ -38,12 +39,7 @@ impl Label {
     /// by the names in `secrets`. What extends beyond the end of the line is left out.
     pub fn region(&self, secrets: &[String]) -> Region {
         let shown = ShownLine::new(self);
-        // A byte order mark is not a character of the text.
-        let mark = if shown.number == 1 { "\u{feff}" } else { "" };
-        let column = |place: usize| {
-            let before = shown.text_before(place);
-            1 + before.trim_start_matches(mark).encode_utf16().count()
-        };
+        let column = |place: usize| 1 + shown.text_before(place).encode_utf16().count();
         let (from, to) = (self.span.start, self.span.end.max(self.span.start));
         let (first, last) = (shown.text_before(from).len(), shown.text_before(to).len());
         let found = shown.secrets(secrets);
@@ -195,7 +191,7 @@ impl<'a> ShownLine<'a> {
         let start = bytes[..at]
             .iter()
             .rposition(|byte| *byte == b'\n')
-            .map_or(0, |end| end + 1);
+            .map_or(text_start(bytes), |end| end + 1);
         let length = bytes[start..]
             .iter()
             .position(|byte| *byte == b'\n')
@@ -341,8 +337,8 @@ mod tests {
 
     #[test]
     fn a_byte_order_mark_is_no_column() {
-        assert_eq!(regions("\u{feff}/a\n  what\n".as_bytes()), "1:1-1 2:3-7 ");
-        assert_eq!(regions("\u{feff}what\n".as_bytes()), "1:1-1 1:1-5 ");
+        assert_eq!(regions("\u{feff}/a\n  what\n".as_bytes()), "2:3-7 ");
+        assert_eq!(regions("\u{feff}what\n".as_bytes()), "1:1-5 ");
     }
 
     #[test]

@@ -73,7 +73,7 @@ fn bytes_that_are_no_text_are_reported_with_their_place() {
         codes_within(&limits, b"/a\n  x = '\xff'\n# \xc3\n/b\0c\n"),
         "TK0110 2:8, TK0110 3:3, TK0112 4:3"
     );
-    assert_eq!(codes_within(&limits, b"\xef\xbb\xbf/a\n"), "TK0111 1:1");
+    assert_eq!(codes_within(&limits, b"/a\n\xef\xbb\xbf/b\n"), "TK0111 2:1");
 }
 
 #[test]

@@ -163,7 +163,7 @@ pub const KEYS: &[(&str, &str)] = &[
     ("limits.path_bytes", "Of one path."),
     (
         "limits.node_data_bytes",
-        "Of one znode's data; ZooKeeper's own limit is jute.maxbuffer.",
+        "Of one znode's data; the default fits a server with the default jute.maxbuffer.",
     ),
     (
         "limits.child_names_bytes",

@@ -14,6 +14,7 @@ use super::overrides::{Environment, Overrides};
 use super::{environment, fault};
 use crate::app::file_error::FileError;
 use crate::app::problem::Problem;
+use crate::app::text_file::read_clean;
 use crate::progress::NOTE;
 
 /// What `tls` in `[auth]` takes.
@@ -31,7 +32,7 @@ impl SecretPlace {
     pub fn read(&self, key: &str) -> Result<String, Problem> {
         let text = match self {
             SecretPlace::File(path) => {
-                let text = std::fs::read_to_string(path).map_err(|error| match is_place(path) {
+                let text = read_clean(path).map_err(|error| match is_place(path) {
                     true => Problem::from(FileError::reading(path, error)).with_code(Code::CONFIGURATION),
                     false => {
                         Problem::configuration(format!("cannot read the file that {key} names: {error}"))
@@ -69,7 +70,7 @@ fn warn_of_readers(path: &Path) {
 /// Names the file and the reason.
 pub fn read_text(path: &Path) -> Result<String, Problem> {
     let configuration = |error| Problem::from(FileError::reading(path, error)).with_code(Code::CONFIGURATION);
-    std::fs::read_to_string(path).map_err(configuration)
+    read_clean(path).map_err(configuration)
 }
 
 /// Reads the configuration: the named file, else the user's layered on the system's; and the environment on top.

@@ -91,8 +91,7 @@ fn difference(file: &Judged, secrets: &[String]) -> String {
     let Verdict::Differs(text) = &file.verdict else {
         return String::new();
     };
-    let before = String::from_utf8_lossy(&file.source.bytes);
-    let changes = treefile::changes(&before, text, SHOWN_LINES_MAX, secrets);
+    let changes = treefile::changes(&file.source.bytes, text, SHOWN_LINES_MAX, secrets);
     format!("{}\n{changes}", printable(&file.source.name))
 }
 

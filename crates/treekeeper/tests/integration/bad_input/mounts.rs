@@ -84,7 +84,7 @@ fn cases() -> Vec<Case> {
         case(
             "a file over the limit",
             SOLR,
-            Beside::File("solr/big", vec![b'x'; 300 << 10]),
+            Beside::File("solr/big", vec![b'x'; 1 << 20]),
             "TK0406",
             FROM,
         ),
@@ -131,12 +131,20 @@ fn cases() -> Vec<Case> {
             "TK1308",
             "spring.yaml:3:1",
         ),
+        case("a tag", SPRING, yaml("a: !!int 1\n"), "TK1310", "spring.yaml:1:4"),
         case(
-            "an anchor",
+            "a profile",
             SPRING,
-            yaml("a: &x 1\nb: 2\n"),
-            "TK1310",
-            "spring.yaml:1:4",
+            yaml("spring.profiles: dev\n"),
+            "TK1370",
+            "spring.yaml:1:1",
+        ),
+        case(
+            "an endless alias",
+            SPRING,
+            yaml("a: &a [*a]\n"),
+            "TK1371",
+            "spring.yaml:1:8",
         ),
         case(
             "a million keys in one file",
@@ -164,20 +172,6 @@ fn bad_mounts_are_refused_each_with_its_code_its_place_and_help() {
     codes.dedup();
     assert_eq!(codes.len(), cases.len(), "each has a code of its own");
     println!("bad mounts: {}", cases.len());
-}
-
-#[test]
-fn of_yaml_nothing_is_taken_that_programs_read_differently() {
-    for text in [
-        "a: !!int 1\n",
-        "a: &x 1\nb: *x\n",
-        "a: 1\n---\nb: 2\n",
-        "a: &x\n  b: 1\n",
-    ] {
-        let beside = Beside::File("spring.yaml", text.into());
-        let (said, is_written) = refused(SPRING, &beside);
-        assert!(said.contains("error[TK1310]") && !is_written, "{text}{said}");
-    }
 }
 
 /// Returns what is wrong with a refusal, if anything is.

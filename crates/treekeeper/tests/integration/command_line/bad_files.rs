@@ -272,14 +272,14 @@ fn names_that_the_server_refuses() {
 
 #[test]
 fn data_over_the_limit() {
-    let value = "x".repeat(60_000);
+    let value = "x".repeat(210_000);
     let lines: String = (0..5)
         .map(|number| format!("  p{number} = '{value}'\n"))
         .collect();
     assert_snapshot!(refused(&[("a.zk", &format!("/a\n  /b\n{}", lines.replace("  p", "    p")))]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0406]: the node's data have 300041 bytes, 262144 are allowed
+    error[TK0406]: the node's data have 1050041 bytes, 1040000 are allowed
      --> a.zk:2:3
       |
     2 |   /b

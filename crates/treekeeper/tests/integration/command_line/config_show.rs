@@ -68,7 +68,7 @@ fn without_files_everything_is_a_default() {
     znodes = 2000000                             # default
     depth = 256                                  # default
     path_bytes = 1024                            # default
-    node_data_bytes = 262144                     # default
+    node_data_bytes = 1040000                    # default
     child_names_bytes = 524288                   # default
     transaction_bytes = 524288                   # default
     transaction_operations = 5000                # default

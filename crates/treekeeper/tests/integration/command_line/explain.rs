@@ -101,7 +101,7 @@ fn without_a_code_all_are_listed() {
     TK0108  bad-name                 a name that a server refuses, or that deceives readers
     TK0109  relative-name            a node called `.` or `..`
     TK0110  not-utf8                 a file that is not UTF-8
-    TK0111  byte-order-mark          a file that begins with a byte order mark
+    TK0111  byte-order-mark          a byte order mark inside a file
     TK0112  nul-byte                 a NUL byte
     TK0113  lone-string-value        a lone string_value that is not a byte string
     TK0114  bytes-beside-properties  a byte string that is not UTF-8 beside other properties
@@ -212,7 +212,11 @@ fn without_a_code_all_are_listed() {
     TK1307  bad-leaves               a file of keys that can't be read as such
     TK1308  ambiguous-leaf           a key that has no single place or no single text
     TK1309  submodule                a submodule in a mount
-    TK1310  anchor-or-tag            a file of keys with an anchor, an alias, a tag or a second document
+    TK1310  anchor-or-tag            a file of keys with a YAML tag
+    TK1360  repeated-key             a key that a properties file repeats
+    TK1361  stray-file               a file of git or of a desktop in a mount
+    TK1370  no-profiles              a document that names a profile, in a mount without `profiles`
+    TK1371  alias-expansion          YAML aliases that expand to too much
     ");
 }
 

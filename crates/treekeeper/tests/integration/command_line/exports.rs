@@ -105,10 +105,10 @@ fn what_no_file_can_hold_is_left_out_and_named() {
     scene.session.create("/solr/odd", br#"{"rate":1e999}"#);
     scene
         .session
-        .create("/solr/large", "x".repeat(300_000).as_bytes());
+        .create("/solr/large", "x".repeat(1_045_000).as_bytes());
     let exported = scene.treekeeper.run(&["export", "/solr"]).expect(1);
     assert_snapshot!(exported.stderr, @"
-    warning: /solr/large is left out: the node's data have 300000 bytes, 262144 are allowed
+    warning: /solr/large is left out: the node's data have 1045000 bytes, 1040000 are allowed
     error[TK1138]: the export is not complete: 1 znode left out
     hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
     ");

@@ -1,0 +1,57 @@
+//! Errors and warnings about a file of keys, before they are tied to the file.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::code::Code;
+use crate::treefile::{Diagnostic, Label, SourceFile};
+
+/// Something that is wrong with a file of keys.
+pub(super) struct Fault {
+    pub code: Code,
+    pub message: String,
+    pub at: Range<usize>,
+    pub help: &'static str,
+}
+
+impl Fault {
+    /// Returns the fault of a file that does not follow its format.
+    pub fn syntax(message: impl Into<String>, at: Range<usize>) -> Fault {
+        Fault {
+            code: Code::BAD_LEAVES,
+            message: message.into(),
+            at,
+            help: "write keys with one text each, nested as you like",
+        }
+    }
+
+    /// Returns the fault of something that has more than one meaning.
+    pub fn ambiguous(message: impl Into<String>, at: Range<usize>) -> Fault {
+        Fault {
+            code: Code::AMBIGUOUS_LEAF,
+            message: message.into(),
+            at,
+            help: "write each key once, with its value in its place",
+        }
+    }
+
+    /// Returns the same fault with a more specific next step.
+    pub fn with_help(self, help: &'static str) -> Fault {
+        Fault { help, ..self }
+    }
+
+    /// Returns the diagnostic for this fault in `file`.
+    pub fn in_file(self, file: &Arc<SourceFile>) -> Diagnostic {
+        Diagnostic {
+            code: self.code,
+            message: self.message,
+            primary: Label {
+                source: Arc::clone(file),
+                span: self.at,
+                text: String::new(),
+            },
+            secondary: None,
+            help: Some(self.help.to_owned()),
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Decides whether a document applies, from its Spring activation keys and the mount's `profiles`.
+//!
+//! Only the mount selects profiles: `spring.profiles.active` in a file is an ordinary key.
+
+use super::{Fault, Leaf, property_name};
+use crate::code::Code;
+
+/// Parentheses and negations within each other.
+const DEPTH_MAX: usize = 32;
+
+/// A key that says when its document applies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Activation {
+    OnProfile,
+    /// `spring.profiles`, which Spring Boot used before 2.4.
+    Legacy,
+    OnCloudPlatform,
+}
+
+/// Returns the kind of activation key that a znode with this path and text is; `None` for an ordinary key.
+pub(super) fn activation(path: &str, text: &str) -> Option<Activation> {
+    let is_of_spring = path
+        .get(..6)
+        .is_some_and(|start| start.eq_ignore_ascii_case("spring"));
+    if !is_of_spring || text.trim().is_empty() {
+        return None;
+    }
+    // Spring binds `on-profile`, `onProfile` and `on_profile` alike.
+    let name = property_name(path).to_ascii_lowercase().replace(['-', '_'], "");
+    let item = name.strip_suffix(']').and_then(|name| name.rsplit_once('['));
+    let item = item.filter(|(_, index)| index.bytes().all(|byte| byte.is_ascii_digit()));
+    match item.map_or(name.as_str(), |(list, _)| list) {
+        "spring.config.activate.onprofile" => Some(Activation::OnProfile),
+        "spring.profiles" => Some(Activation::Legacy),
+        "spring.config.activate.oncloudplatform" => Some(Activation::OnCloudPlatform),
+        _ => None,
+    }
+}
+
+/// Returns the leaves of a document without its activation keys, or none if it does not apply.
+pub(super) fn select(document: Vec<Leaf>, profiles: Option<&[String]>) -> Result<Vec<Leaf>, Fault> {
+    let kind = |leaf: &Leaf| activation(&leaf.path, &leaf.text);
+    let (conditions, leaves): (Vec<Leaf>, Vec<Leaf>) =
+        document.into_iter().partition(|it| kind(it).is_some());
+    let of_kind = |wanted| conditions.iter().filter(move |leaf| kind(leaf) == Some(wanted));
+    let mut applies = true;
+    for key in [Activation::OnProfile, Activation::Legacy] {
+        let items = of_kind(key).map(|leaf| matches(leaf, profiles));
+        let items: Vec<bool> = items.collect::<Result<_, _>>()?;
+        applies &= items.is_empty() || items.contains(&true);
+    }
+    if !applies {
+        return Ok(Vec::new());
+    }
+    match of_kind(Activation::OnCloudPlatform).next() {
+        None => Ok(leaves),
+        Some(leaf) => Err(Fault::ambiguous(
+            "the document applies only on a cloud platform, which a sync cannot detect",
+            leaf.at.clone(),
+        )
+        .with_help("use spring.config.activate.on-profile, and list the profile in the mount's `profiles`")),
+    }
+}
+
+/// Returns whether any of the comma-separated expressions of an activation key is true.
+fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
+    let Some(profiles) = profiles else {
+        return Err(Fault {
+            code: Code::NO_PROFILES,
+            message: "the document names a profile, and the mount has no `profiles`".to_owned(),
+            at: leaf.at.clone(),
+            help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or `profiles = []` for none",
+        });
+    };
+    if leaf.text.contains("${") || leaf.text.starts_with('@') {
+        let fault = Fault::ambiguous("the profile is a placeholder", leaf.at.clone());
+        return Err(fault.with_help("write the name of the profile"));
+    }
+    let mut is_true = false;
+    for text in leaf.text.split(',') {
+        let mut expression = Expression { rest: text, profiles };
+        let value = expression.chain(0).filter(|_| expression.rest.trim().is_empty());
+        is_true |= value.ok_or_else(|| {
+            Fault::syntax("the profile expression is malformed", leaf.at.clone())
+                .with_help("combine names with !, & and |, and use parentheses to mix & with |")
+        })?;
+    }
+    Ok(is_true)
+}
+
+/// A profile expression that is evaluated while it is read; `None` means that it is malformed.
+struct Expression<'a> {
+    rest: &'a str,
+    profiles: &'a [String],
+}
+
+impl Expression<'_> {
+    /// Reads operands joined by one kind of operator: Spring gives `&` and `|` no precedence.
+    fn chain(&mut self, depth: usize) -> Option<bool> {
+        let mut value = self.operand(depth)?;
+        if self.rest.trim_start().starts_with('&') {
+            while self.take('&') {
+                value &= self.operand(depth)?;
+            }
+        } else {
+            while self.take('|') {
+                value |= self.operand(depth)?;
+            }
+        }
+        Some(value)
+    }
+
+    fn operand(&mut self, depth: usize) -> Option<bool> {
+        if depth > DEPTH_MAX {
+            return None;
+        }
+        if self.take('!') {
+            return self.operand(depth + 1).map(|value| !value);
+        }
+        if self.take('(') {
+            return self.chain(depth + 1).filter(|_| self.take(')'));
+        }
+        let end = self.rest.find(['(', ')', '&', '|', '!']);
+        let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+        self.rest = rest;
+        let name = name.trim();
+        (!name.is_empty()).then(|| self.profiles.iter().any(|profile| profile == name))
+    }
+
+    fn take(&mut self, sign: char) -> bool {
+        let rest = self.rest.trim_start().strip_prefix(sign);
+        self.rest = rest.unwrap_or(self.rest);
+        rest.is_some()
+    }
+}

@@ -1,0 +1,67 @@
+//! Warns of files that git and desktops leave in a mounted directory.
+//!
+//! They still become znodes: only `ignore` leaves a file out.
+
+use std::collections::BTreeSet;
+
+use super::{Declared, MountedFile, refusal};
+use crate::code::Code;
+use crate::treefile::Diagnostic;
+
+/// Names of files and directories of git, macOS, Windows and KDE.
+const NAMES: [&str; 16] = [
+    ".gitattributes",
+    ".gitignore",
+    ".gitkeep",
+    ".gitmodules",
+    ".keep",
+    ".AppleDouble",
+    ".DS_Store",
+    ".Spotlight-V100",
+    ".Trashes",
+    ".fseventsd",
+    ".localized",
+    "__MACOSX",
+    "Thumbs.db",
+    "desktop.ini",
+    "ehthumbs.db",
+    ".directory",
+];
+
+/// Returns the `ignore` pattern for a stray file; `None` for any other file.
+pub(super) fn pattern(path: &str) -> Option<&str> {
+    path.split('/').find_map(|name| match name.starts_with("._") {
+        // macOS keeps the extended attributes of a file in `._NAME`.
+        true => Some("._*"),
+        false => NAMES
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(name))
+            .then_some(name),
+    })
+}
+
+/// Returns one warning for all stray files of a mount, with the complete `ignore` line that leaves them out.
+pub(super) fn warning(declared: &Declared, files: &[MountedFile]) -> Option<Diagnostic> {
+    let paths = files.iter().map(|file| file.path.as_str());
+    let strays: BTreeSet<&str> = paths.filter(|path| pattern(path).is_some()).collect();
+    let first = refusal::path(declared, strays.first()?);
+    let added: BTreeSet<&str> = strays.iter().filter_map(|path| pattern(path)).collect();
+    let present = declared.mount.ignore.iter().map(ToString::to_string);
+    let patterns = present.chain(added.into_iter().map(str::to_owned));
+    let patterns: Vec<String> = patterns
+        .map(|it| serde_json::Value::from(it).to_string())
+        .collect();
+    Some(Diagnostic {
+        code: Code::STRAY_FILE,
+        message: match strays.len() {
+            1 => format!("{first} belongs to git or a desktop, and becomes a znode"),
+            all => format!("{all} files of git or a desktop become znodes, such as {first}"),
+        },
+        primary: declared.label("from", "mounted here"),
+        secondary: None,
+        help: Some(format!(
+            "set `ignore = [{}]` in the [[mount]]",
+            patterns.join(", ")
+        )),
+    })
+}

@@ -1,0 +1,23 @@
+//! Byte order marks, line endings and a missing final newline in the text files that commands parse.
+
+use super::scene::Scene;
+
+/// Returns a text as a Windows editor and as classic Mac OS save it, without the final newline.
+fn variants(text: &str) -> [String; 2] {
+    ["\r\n", "\r"].map(|end| format!("\u{feff}{}", text.trim_end().replace('\n', end)))
+}
+
+#[test]
+fn tree_files_and_settings_mean_the_same_and_mounted_files_keep_their_bytes() {
+    let tree = variants("# CRM\n/crm\n  text = '''a\nb'''\n  /raw\n    string_value = @'s/raw'\n");
+    let settings = variants("# Solr\n[[mount]]\nat = '/s'\nfrom = 's'\nlayout = 'files'\n");
+    for (tree, settings) in tree.iter().zip(&settings) {
+        let raw = "\u{feff}a\rb\r\n";
+        let scene = Scene::synced(&[("a.zk", tree), ("treekeeper.toml", settings), ("s/raw", raw)]);
+        assert_eq!(scene.session.get("/crm"), br#"{"text":"a\nb"}"#);
+        assert_eq!(scene.session.get("/crm/raw"), raw.as_bytes());
+        assert_eq!(scene.session.get("/s/raw"), raw.as_bytes());
+        let blamed = scene.printed(&["blame", "/crm", "text"]);
+        assert!(blamed.contains("a.zk:3"), "{blamed}");
+    }
+}

@@ -210,6 +210,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     INFO ZK Version: <first>
     INFO Importing a.zk
     INFO Importing z.zk
+    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
     ~ /a
     + /a/b
     - /z/extra

@@ -102,7 +102,7 @@ pub enum Denial {
 
 /// Decides whether `holder` may do something; `None` is somebody without a token.
 ///
-/// Without any tokens everybody may read: then only the daemon's own machine reaches it.
+/// Without a file of tokens everybody may read: then only the daemon's own machine reaches it.
 ///
 /// # Errors
 /// Why not.
@@ -114,7 +114,7 @@ pub fn judge(holder: Option<&Holder>, action: Action, tokens: &Tokens) -> Result
             has: holder.role,
             needs: action.role(),
         }),
-        None if tokens.is_empty() && action == Action::Read => Ok(()),
+        None if !tokens.are_required() && action == Action::Read => Ok(()),
         None => Err(Denial::Unknown),
     }
 }
@@ -190,7 +190,11 @@ pub enum Fault {
 
 /// The tokens that are known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tokens(Vec<(TokenHash, Holder)>);
+pub struct Tokens {
+    known: Vec<(TokenHash, Holder)>,
+    /// Whether a file is configured, even an empty one.
+    are_required: bool,
+}
 
 impl Tokens {
     /// Reads lines of `name role sha256`; empty ones and those that begin with `#` say nothing.
@@ -198,7 +202,10 @@ impl Tokens {
     /// # Errors
     /// The first line that can't be used, counted from 1, and why.
     pub fn parse(text: &str) -> Result<Tokens, (usize, Fault)> {
-        let mut tokens = Tokens::default();
+        let mut tokens = Tokens {
+            known: Vec::new(),
+            are_required: true,
+        };
         for (number, line) in text.lines().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
@@ -208,20 +215,25 @@ impl Tokens {
             if tokens.holder(&hash).is_some() {
                 return Err((number + 1, Fault::Twice));
             }
-            tokens.0.push((hash, holder));
+            tokens.known.push((hash, holder));
         }
         Ok(tokens)
     }
 
     /// Returns whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.known.is_empty()
+    }
+
+    /// Returns whether only their holders are admitted: a file without any tokens admits nobody.
+    pub fn are_required(&self) -> bool {
+        self.are_required
     }
 
     /// Returns who holds the token with this hash.
     pub fn holder(&self, hash: &TokenHash) -> Option<&Holder> {
         // All are compared, so that the time says nothing about which it was.
-        let found = self.0.iter().filter(|(known, _)| known.is(hash));
+        let found = self.known.iter().filter(|(known, _)| known.is(hash));
         found.fold(None, |_, (_, holder)| Some(holder))
     }
 }

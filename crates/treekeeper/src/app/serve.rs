@@ -143,7 +143,7 @@ impl ServeSettings {
             let message = format!("other machines can reach {address}, and {why}");
             Err(Problem::usage(message).with_hint(hint))
         };
-        if tokens.is_empty() {
+        if !tokens.are_required() {
             return refused(
                 "there are no tokens to know people by",
                 "`treekeeper token new NAME --role admin` makes one; name the file with its line by `tokens` in \

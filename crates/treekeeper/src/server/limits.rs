@@ -51,7 +51,7 @@ impl Limiter {
 }
 
 /// Returns the network of an address in IPv6: whoever has one has all of its addresses.
-fn counted_as(peer: IpAddr) -> IpAddr {
+pub(super) fn counted_as(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(address) => {
             let [a, b, c, d, ..] = address.segments();

@@ -8,6 +8,7 @@ mod answer;
 mod api;
 mod assets;
 mod browser;
+mod connections;
 mod events;
 mod form;
 mod gate;
@@ -54,8 +55,6 @@ pub use tls::{Tls, TlsFault};
 const HEAD_MAX: Duration = Duration::from_secs(5);
 /// How long a client may leave an answer unread.
 const UNREAD_MAX: Duration = Duration::from_secs(10);
-/// How many connections are served at once; others wait in the system's queue.
-const CONNECTIONS_MAX: usize = 512;
 /// The largest request's head.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
@@ -135,7 +134,7 @@ pub async fn serve(listener: TcpListener, site: Site, cancel: &CancellationToken
 
 async fn accept(listener: TcpListener, site: &Arc<Site>, cancel: &CancellationToken) {
     let routes = routes::routes(site);
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let connections = connections::Connections::default();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -148,10 +147,8 @@ async fn accept(listener: TcpListener, site: &Arc<Site>, cancel: &CancellationTo
         };
         // Events are small writes, each of which is wanted at once.
         let _ = stream.set_nodelay(true);
-        let Ok(place) = Arc::clone(&places).acquire_owned().await else {
-            return;
-        };
-        let (routes, cancel) = (routes.clone(), cancel.clone());
+        let (routes, cancel) = (routes.clone(), cancel.child_token());
+        let place = connections.admit(peer.ip(), cancel.clone());
         let tls = site.reception.borrow().tls.clone();
         tokio::spawn(async move {
             let talking = async {

@@ -71,6 +71,7 @@ mod serve;
 mod serve_access;
 mod serve_drift;
 mod serve_hostile;
+mod serve_incidents;
 mod serve_orders;
 mod serve_reads;
 mod server_checks;

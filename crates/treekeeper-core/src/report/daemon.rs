@@ -32,7 +32,7 @@ pub enum Condition {
     Pending,
     /// Others have changed the tree since the commit was deployed.
     Drifted,
-    /// The tree could not be compared with the deployed commit.
+    /// The tree could not be compared with the deployed commit. Without ZooKeeper, it replaces every state but `Stalled`.
     Unknown,
     /// Hosts are on their way to the deployed commit.
     Converging,
@@ -185,7 +185,7 @@ impl DaemonReport {
             times: Times::of(known.seen_at.clone(), cluster.as_ref()),
             waits_for_hosts: look.is_some_and(|look| look.waits_for_hosts),
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
-            is_leader: !known.is_standby,
+            is_leader: !known.is_standby && known.away.is_none(),
             leader: known.leader.clone(),
             pauses: known.pauses.clone(),
             git_stale_since: known.git_stale_since.clone(),
@@ -204,6 +204,9 @@ impl DaemonReport {
 
 fn condition(known: &Known) -> Condition {
     let cluster = known.cluster.as_ref().map(|(cluster, _)| cluster);
+    if cluster.is_some() && known.away.is_some() && !known.is_stalled {
+        return Condition::Unknown;
+    }
     let outcome = known.look.as_ref().map(|look| look.outcome);
     // A commit with the tree of the deployed one is as good as deployed.
     let reached = |look: &Ending| look.stays_at.clone().or_else(|| look.commit.clone());
@@ -244,6 +247,9 @@ fn sentence(known: &Known, state: Condition) -> String {
     let target = known.look.as_ref().and_then(|look| look.commit.as_deref());
     let target = ClusterVersion::Text(target.unwrap_or("the newest commit").into()).short();
     let reason = known.look.as_ref().and_then(|look| look.reasons.first());
+    if let (Condition::Unknown, Some(why), Some((_, at))) = (state, &known.away, &known.cluster) {
+        return format!("The cluster cannot be read: {why}. It was last read at {at}.");
+    }
     match (state, cluster, reason) {
         (Condition::Observing, Some(cluster), Some(reason)) => {
             format!("{} No commit is known yet: {reason}.", cluster.status)
@@ -348,6 +354,9 @@ mod tests {
         insta::assert_snapshot!(said(&known), @"observing: Nothing is known yet: no server answers.");
         known.cluster = cluster(&deployed, drift(0));
         known.look = look(DEPLOYED, Outcome::InSync);
+        assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
+        assert!(!DaemonReport::of(&known).is_leader);
+        known.away = None;
         insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
         known.cluster = cluster(&deployed, drift(2));
         insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");

@@ -133,7 +133,7 @@ impl Published {
             "in-sync" => Health::Ok,
             "stopped" => Health::Stopped,
             "converging" => Health::NotConverged,
-            "observing" | "standby" => Health::Unknown,
+            "observing" | "standby" | "unknown" => Health::Unknown,
             _ => Health::Differs,
         }
     }

@@ -228,9 +228,12 @@ impl Daemon {
         if self.watching.as_ref().is_some_and(is_watched) {
             return;
         }
-        let is_other_session = self.watching.take().is_some_and(|old| !old.is_on(session));
+        let was_watching = self.watching.take().is_some();
         match Watching::begin(session, cluster.hosts_path.path(), roots, &self.aborts).await {
-            Ok(watching) => self.watching = Some(watching),
+            Ok(watching) => {
+                self.watching = Some(watching);
+                self.hear(Event::Called);
+            }
             Err(lack @ (ZkError::NoPersistentWatches | ZkError::WatchManager)) => {
                 if self.unwatched_session.replace(session.id()) != Some(session.id()) {
                     tracing::warn!(target: NOTE, "{lack}, so drift is found only at each rescan");
@@ -240,8 +243,8 @@ impl Daemon {
                 tracing::debug!("watches nothing, and compares the tree at every rescan: {problem}")
             }
         }
-        if is_other_session {
-            // What happened between the two was not watched.
+        if was_watching || self.watching.is_some() {
+            // What the old watches had reported is gone, and what happened before the new ones was not watched.
             let now = self.now();
             self.hear(Event::CompareBy(now));
         }

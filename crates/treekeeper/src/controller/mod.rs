@@ -209,6 +209,12 @@ impl Daemon {
                 }
             }
         }
+        if self.watching.as_ref().is_some_and(Watching::is_interrupted) && self.known.away.is_none() {
+            // The next reading waits for the connection, and ends this.
+            self.known.away = Some("the connection to ZooKeeper is broken".to_owned());
+            self.publish();
+            self.hear(Event::Called);
+        }
         self.beat();
     }
 

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::notification::{Answer, Attempts, Observed, Sink};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_core::report::daemon::Condition;
 
 use crate::app::notify::Recipient;
 use crate::controller::{Handle, Note, Snapshot};
@@ -183,6 +184,10 @@ impl Notifier {
                 outbox.answered(sink, id);
             }
             outbox.keep_only(&names);
+            // What was last read would be taken for news: a stop that is not known has not ended.
+            if snapshot.away.is_some() && snapshot.report.state == Condition::Unknown {
+                return;
+            }
             lost = match outbox.observe(&snapshot.report, now, &sinks) {
                 Observed::News { dropped } => dropped,
                 Observed::Nothing => 0,

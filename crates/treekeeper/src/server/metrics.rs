@@ -134,7 +134,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         registry,
         "leader",
         "Whether this replica deploys and notifies",
-        i64::from(snapshot.is_leader),
+        i64::from(report.is_leader),
     );
     gauge(
         registry,

@@ -4,6 +4,7 @@
 //! and while a connection is broken nothing is reported, so that everything must be compared after it.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, watch};
@@ -66,6 +67,8 @@ pub struct Watching {
 struct Shared {
     changes: Mutex<WatchedChanges>,
     news: Notify,
+    /// Whether the connection is broken, so that nothing is reported.
+    is_interrupted: AtomicBool,
 }
 
 impl Shared {
@@ -120,12 +123,7 @@ impl Watching {
 
     /// Returns whether it watches these znodes on this session.
     pub fn is_of(&self, session: &Session, roots: &BTreeSet<ZnodePath>) -> bool {
-        self.is_on(session) && self.roots == *roots
-    }
-
-    /// Returns whether it watches on this session.
-    pub fn is_on(&self, session: &Session) -> bool {
-        self.session == session.id()
+        self.session == session.id() && self.roots == *roots
     }
 
     /// Waits until something is written that was not reported yet.
@@ -134,6 +132,11 @@ impl Watching {
             () = self.shared.news.notified() => {}
             () = self.trees.news() => {}
         }
+    }
+
+    /// Returns whether the connection is broken.
+    pub fn is_interrupted(&self) -> bool {
+        self.shared.is_interrupted.load(Ordering::Relaxed)
     }
 
     /// Returns whether somebody waits for an answer.
@@ -162,8 +165,14 @@ enum Watched {
 /// Notes what a watch reports.
 fn listen(event: &WatchEvent, shared: &Shared, watched: &Watched) {
     match (event, watched) {
-        (WatchEvent::Interrupted, _) => {}
-        (WatchEvent::Restored, _) => shared.note(|changes| changes.everything = true),
+        (WatchEvent::Interrupted, _) => {
+            shared.is_interrupted.store(true, Ordering::Relaxed);
+            shared.news.notify_one();
+        }
+        (WatchEvent::Restored, _) => {
+            shared.is_interrupted.store(false, Ordering::Relaxed);
+            shared.note(|changes| (changes.called, changes.everything) = (true, true));
+        }
         // Another session is needed, and with it another candidate.
         (WatchEvent::Ended, _) => shared.note(|changes| (changes.called, changes.everything) = (true, true)),
         (WatchEvent::Node(..), Watched::Hosts) => shared.note(|changes| changes.hosts = true),

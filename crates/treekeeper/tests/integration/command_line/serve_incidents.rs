@@ -1,8 +1,12 @@
 //! `serve` in an incident: it stays closed, says what it does not know, and does what was reviewed.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, get};
+use super::serve::{Desk, RARELY, SECRET, get, state};
 use super::serve_access::{serve, token};
 
 #[test]
@@ -15,4 +19,47 @@ fn revoking_the_last_token_admits_nobody() {
     daemon.signal("-HUP");
     daemon.line_with("The configuration was read again.");
     assert_eq!(get(&address, "/api/v1/status").0, 401);
+}
+
+#[test]
+fn a_replica_without_zookeeper_neither_is_in_sync_nor_leads() {
+    let desk = Desk::new();
+    let is_cut = Arc::new(AtomicBool::new(false));
+    let cut = Arc::clone(&is_cut);
+    let relay = Relay::start(&desk.connect, move |pair| match cut.load(Ordering::Relaxed) {
+        true => pair.close(),
+        false => pair.carry(|frame| frame.bytes().to_vec(), |frame| frame.bytes().to_vec()),
+    });
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--zookeeper", &relay.connect(&desk.connect)]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    is_cut.store(true, Ordering::Relaxed);
+    relay.cut();
+    wait("the loss", || state(&address)["state"] == "unknown");
+    assert_eq!(get(&address, "/readyz").0, 503);
+    assert!(get(&address, "/metrics").1.contains("treekeeper_leader 0"));
+    let server = format!("http://{address}");
+    desk.treekeeper
+        .run(&["status", "--exit-code", "--server", &server])
+        .expect(8);
+    desk.session.set("/app", b"{\"n\":7}");
+    is_cut.store(false, Ordering::Relaxed);
+    wait("the edit that was made meanwhile", || {
+        state(&address)["state"] == "drifted"
+    });
+}
+
+#[test]
+fn an_edit_right_after_a_sync_that_adds_a_root_is_seen() {
+    let hook = r#"[[after_sync]]
+paths = ["/new"]
+run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
+"#;
+    let desk = Desk::configured(SECRET, |_| hook.to_owned());
+    let (_daemon, address) = desk.serve(&["--poll", "1s", "--rescan", RARELY]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.repository.commit(&[("app.zk", "/app\n  n = 1\n/new\n")]);
+    wait("the command", || desk.treekeeper.home().join("synced").exists());
+    desk.session.set("/app", b"{\"n\":7}");
+    desk.treekeeper.file("edited", "");
+    wait("the drift", || state(&address)["state"] == "drifted");
 }

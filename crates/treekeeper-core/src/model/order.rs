@@ -5,7 +5,7 @@ use std::fmt;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{ZnodePath, printable};
+use super::{Revision, ZnodePath, printable};
 
 /// Something that a person asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +28,17 @@ pub enum What {
         /// Overwrites drift without backing it up.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         no_backup: bool,
+    },
+    /// Deploys the newest commit if it is this one. A tag of its own, which a leader of 0.2.0 cannot take for `Sync`.
+    SyncCommit {
+        commit: Revision,
+        force: bool,
+        no_backup: bool,
+    },
+    /// Heals if this commit is deployed.
+    HealCommit {
+        commit: Revision,
+        path: Option<ZnodePath>,
     },
     /// Raises ALL STOP.
     Stop,
@@ -88,6 +99,17 @@ impl fmt::Display for What {
                     force(by_force),
                     if *no_backup { " without a backup" } else { "" }
                 )
+            }
+            What::SyncCommit {
+                commit,
+                force,
+                no_backup,
+            } => {
+                let (force, no_backup) = (*force, *no_backup);
+                format!("{} of {commit:.12}", What::Sync { force, no_backup })
+            }
+            What::HealCommit { commit, path } => {
+                format!("{} to {commit:.12}", What::Heal { path: path.clone() })
             }
             What::Stop => "stop".to_owned(),
             What::Resume { version: None, .. } => "resume".to_owned(),

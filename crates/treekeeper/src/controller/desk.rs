@@ -108,9 +108,12 @@ async fn on_session(link: &mut Link, order: &Order, id: &OrderId) -> Result<Stri
             };
             pause::pause(link.session(), &added).await
         }
-        What::Sync { .. } | What::Rollback { .. } | What::Heal { .. } | What::Abort => {
-            record(link, order, id).await
-        }
+        What::Sync { .. }
+        | What::SyncCommit { .. }
+        | What::Rollback { .. }
+        | What::Heal { .. }
+        | What::HealCommit { .. }
+        | What::Abort => record(link, order, id).await,
     }
 }
 

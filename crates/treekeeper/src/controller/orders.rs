@@ -1,10 +1,14 @@
 //! Carries out the orders that only the leader can: they become the operations that the commands run.
 
+use crate::app::status;
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::order::{Order, What};
 use treekeeper_core::model::{Grants, Intent};
 use treekeeper_core::operation::{Depth, Mode};
+use treekeeper_core::operation::{Failure, KnownCommits};
+use treekeeper_core::reconciler::Event;
 use treekeeper_core::reconciler::requests::{REQUESTS_PATH, order_name};
 use treekeeper_core::reconciler::{Bounds, Ending};
 use treekeeper_core::report::drift::Drift;
@@ -72,6 +76,19 @@ impl Daemon {
                 grants: force(by_force),
                 ..SyncRequest::default()
             },
+            What::SyncCommit {
+                commit,
+                force: by_force,
+                no_backup,
+            } => {
+                check_reviewed(commit, &self.newest(cancel).await?, "the newest commit")?;
+                SyncRequest {
+                    no_backup: *no_backup,
+                    grants: force(by_force),
+                    revision: Some(commit.to_string()),
+                    ..SyncRequest::default()
+                }
+            }
             What::Rollback {
                 target,
                 force: by_force,
@@ -84,7 +101,11 @@ impl Daemon {
                 }),
                 ..SyncRequest::default()
             },
-            What::Heal { path } => {
+            What::Heal { path } | What::HealCommit { path, .. } => {
+                if let What::HealCommit { commit, .. } = &order.what {
+                    let deployed = status::deployed(link.session()).await?;
+                    check_reviewed(commit, &deployed.revision, "the deployed commit")?;
+                }
                 self.heals(link.session()).await?.forgive(path.as_ref());
                 let bounds = Bounds {
                     held: Vec::new(),
@@ -99,6 +120,25 @@ impl Daemon {
         };
         self.look(Mode::Apply, &request, link, cancel).await
     }
+
+    /// Asks git for the tip of the branch.
+    async fn newest(&mut self, cancel: &CancellationToken) -> Result<Revision, Problem> {
+        let mut source = self.repository.source(None).for_a_look();
+        let fetching = tokio::task::spawn_blocking(move || source.fetch(&KnownCommits::default()));
+        let fetched = cancel.run_until_cancelled(fetching).await.and_then(Result::ok);
+        // Whatever it is, the status is to show it next.
+        self.hear(Event::Hook);
+        Ok(fetched.ok_or_else(Failure::interrupted)??.0)
+    }
+}
+
+/// Checks that an action would use the commit whose plan was reviewed.
+fn check_reviewed(reviewed: &Revision, actual: &Revision, which: &str) -> Result<(), Problem> {
+    if reviewed == actual {
+        return Ok(());
+    }
+    let message = format!("the plan was of {reviewed:.12}, but {which} is now {actual:.12}");
+    Err(Problem::refused(message).with_hint("review the plan again"))
 }
 
 /// Returns whether the last syncs, which the state names, are those of this order: what they wrote is written once.

@@ -121,6 +121,11 @@ const NO_BACKUP: Parameter = optional(
     "Overwrites drift without a backup; needs the role admin",
 );
 
+const COMMIT: Parameter = optional(
+    "commit",
+    Kind::Text,
+    "The full id of the reviewed commit; any other is refused",
+);
 const TEXT: Parameter = optional("text", Kind::Flag, "Add the plan as people read it");
 
 /// Everything that the API does.
@@ -202,7 +207,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         "/api/v1/sync",
         Action::Sync,
         "Deploy the newest commit",
-        &[FORCE, NO_BACKUP],
+        &[FORCE, NO_BACKUP, COMMIT],
     ),
     order("/api/v1/stop", Action::Stop, "Raise ALL STOP", &[]),
     order(
@@ -263,7 +268,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         "/api/v1/heal",
         Action::Heal,
         "Revert changes of others now, also those that came back after every heal",
-        &[optional("path", Kind::Path, "Only here and below")],
+        &[optional("path", Kind::Path, "Only here and below"), COMMIT],
     ),
 ];
 

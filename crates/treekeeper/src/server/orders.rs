@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use treekeeper_core::access::{Action, judge};
+use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::reply::Reply;
 
@@ -46,6 +47,7 @@ struct Sync {
     force: bool,
     #[serde(default)]
     no_backup: bool,
+    commit: Option<String>,
 }
 
 /// The body of `resume`.
@@ -92,6 +94,7 @@ enum Held {
 #[serde(deny_unknown_fields)]
 struct Heal {
     reason: Option<String>,
+    commit: Option<String>,
     path: Option<String>,
 }
 
@@ -115,9 +118,17 @@ pub(super) async fn sync(sent: Sent) -> Response {
              reason,
              force,
              no_backup,
+             commit,
          }| {
             Ok(Wish {
-                what: What::Sync { force, no_backup },
+                what: match reviewed(commit)? {
+                    Some(commit) => What::SyncCommit {
+                        commit,
+                        force,
+                        no_backup,
+                    },
+                    None => What::Sync { force, no_backup },
+                },
                 reason,
                 needs: (force || no_backup).then_some(Action::Force),
             })
@@ -183,11 +194,23 @@ pub(super) async fn abort(sent: Sent) -> Response {
 
 /// Reverts changes of others.
 pub(super) async fn heal(sent: Sent) -> Response {
-    take(sent, |Heal { reason, path }| {
+    take(sent, |Heal { reason, path, commit }| {
         let path = path.as_deref().map(znode_path).transpose()?;
-        plainly(What::Heal { path }, Plain { reason })
+        let what = match reviewed(commit)? {
+            Some(commit) => What::HealCommit { commit, path },
+            None => What::Heal { path },
+        };
+        plainly(what, Plain { reason })
     })
     .await
+}
+
+/// Returns the commit whose plan was reviewed, if the body names one.
+fn reviewed(commit: Option<String>) -> Result<Option<Revision>, Problem> {
+    let parse = |text: String| {
+        Revision::parse(&text).ok_or_else(|| Problem::usage("`commit` is the full id of a commit"))
+    };
+    commit.map(parse).transpose()
 }
 
 fn plainly(what: What, Plain { reason }: Plain) -> Result<Wish, Problem> {

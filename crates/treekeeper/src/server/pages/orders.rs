@@ -172,6 +172,8 @@ impl Act {
 pub(crate) struct Asked {
     /// The commit of a rollback.
     target: String,
+    /// The commit whose plan was shown, for a sync or a heal.
+    commit: String,
     /// The znode of a heal or a pause.
     path: String,
     root: String,

@@ -42,6 +42,8 @@ struct PlanPage {
     /// How many znodes differ.
     count: String,
     commit: String,
+    /// Its full id, which the buttons name.
+    reviewed: String,
     outline: Outline,
     /// Where all changes are, if these are not all.
     whole: &'static str,
@@ -163,7 +165,11 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
         root: &asked.root,
         from: asked.from,
     };
-    let commit = receipt.revision.as_ref().map(ToString::to_string);
+    let commit = receipt
+        .revision
+        .as_ref()
+        .map(ToString::to_string)
+        .unwrap_or_default();
     let is_part = !asked.root.is_empty() || asked.from > 0;
     show(
         StatusCode::OK,
@@ -174,7 +180,8 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
                 receipt.plan.as_ref().map_or(0, |plan| plan.changes.len()),
                 "znode",
             ),
-            commit: short_version(&commit.unwrap_or_default()),
+            commit: short_version(&commit),
+            reviewed: commit,
             outline: Outline::of(
                 (receipt, places),
                 site.reader().secret_names(),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, RARELY, SECRET, get, state};
+use super::serve::{Desk, RARELY, SECRET, get, request, state};
 use super::serve_access::{serve, token};
 
 #[test]
@@ -62,4 +62,38 @@ run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
     desk.session.set("/app", b"{\"n\":7}");
     desk.treekeeper.file("edited", "");
     wait("the drift", || state(&address)["state"] == "drifted");
+}
+
+#[test]
+fn a_sync_from_the_plan_page_deploys_the_reviewed_commit_or_none() {
+    let desk = Desk::new();
+    let admin = token(&desk, "ada", "admin");
+    desk.treekeeper.run(&["sync"]).expect(0);
+    let push = |n: usize| {
+        desk.repository
+            .commit(&[("app.zk", &format!("/app\n  n = {n}\n"))])
+    };
+    let reviewed = push(2);
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--sync", "manual", "--tokens", "tokens"]);
+    let send = |line: &str, body: &str| {
+        let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
+        request(&address, &head, body).1
+    };
+    let link = format!("/orders/sync?commit={reviewed}");
+    wait("the plan", || send("GET /plan", "").contains(&link));
+    assert!(send(&format!("GET {link}"), "").contains(&format!("name=\"commit\" value=\"{reviewed}\"")));
+    let unseen = push(3);
+    for (action, which) in [("sync", "newest"), ("heal", "deployed")] {
+        send(
+            &format!("POST /api/v1/{action}"),
+            &format!("{{\"commit\":\"{reviewed}\"}}"),
+        );
+        let refusal = format!("but the {which} commit is now");
+        wait("the refusal", || {
+            send("GET /api/v1/activity", "").contains(&refusal)
+        });
+    }
+    assert_eq!(desk.session.json("/app")["n"], 1);
+    send("POST /api/v1/sync", &format!("{{\"commit\":\"{unseen}\"}}"));
+    desk.wait_for(&unseen);
 }

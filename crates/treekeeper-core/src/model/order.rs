@@ -117,6 +117,13 @@ impl fmt::Display for What {
                 version: Some(version),
                 force: by_force,
             } => format!("resume with {version}{}", force(by_force)),
+            What::Pause(Hold::Sync { until }) if until.is_zero() => "end of the pause of syncs".to_owned(),
+            What::Pause(Hold::Heal { path, until }) if until.is_zero() => {
+                format!(
+                    "end of the pause of healing {}",
+                    path.as_ref().map_or("/", ZnodePath::as_str)
+                )
+            }
             What::Pause(Hold::Hosts) => "pause of the hosts".to_owned(),
             What::Pause(Hold::Sync { until }) => format!("pause of syncs until {until:.0}"),
             What::Pause(Hold::Heal { path: None, until }) => format!("pause of healing until {until:.0}"),

@@ -40,6 +40,15 @@ impl Hold {
         }
     }
 
+    /// Returns whether it holds all the healing that another one does.
+    pub fn covers(&self, other: &Hold) -> bool {
+        let (Hold::Heal { path, .. }, Hold::Heal { path: below, .. }) = (self, other) else {
+            return false;
+        };
+        path.as_ref()
+            .is_none_or(|path| below.as_ref().is_some_and(|below| below.is_within(path)))
+    }
+
     /// Returns whether both hold the same thing, whenever they end.
     fn is_of(&self, other: &Hold) -> bool {
         match (self, other) {
@@ -116,8 +125,13 @@ impl Pauses {
     }
 
     /// Returns them with one more, which replaces an earlier one of the same thing; those that have ended are left out.
+    ///
+    /// Ending the pause of a path also ends those below it.
     pub fn with(&self, pause: Pause, now: Timestamp) -> Pauses {
-        let others = self.lasting(now).filter(|other| !other.hold.is_of(&pause.hold));
+        let is_end = pause.hold.until().is_some_and(|until| until <= now);
+        let is_replaced =
+            |other: &Pause| other.hold.is_of(&pause.hold) || (is_end && pause.hold.covers(&other.hold));
+        let others = self.lasting(now).filter(|other| !is_replaced(other));
         let mut pauses: Vec<Pause> = others.cloned().collect();
         pauses.push(pause);
         Pauses { pauses }

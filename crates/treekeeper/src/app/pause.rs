@@ -47,6 +47,12 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = Timestamp::now();
     update(session, |kept| kept.with(pause.clone(), now)).await?;
+    if pause.hold.until().is_some_and(|until| until <= now) {
+        let left = pauses(session).await?;
+        if let Some(wider) = left.lasting(now).find(|other| other.hold.covers(&pause.hold)) {
+            return Ok(format!("A wider pause still holds it. {}", wider.reported()));
+        }
+    }
     Ok(pause.reported_at(now))
 }
 

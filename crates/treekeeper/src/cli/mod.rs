@@ -29,6 +29,7 @@ mod log_format;
 mod on_drift;
 mod operate;
 mod original;
+mod pauses;
 mod plan_view;
 mod process_limits;
 mod progress_line;

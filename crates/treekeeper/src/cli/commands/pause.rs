@@ -2,30 +2,24 @@
 
 use clap::Args;
 use treekeeper_core::intervention::Command;
-use treekeeper_core::model::order::{Hold, What};
-use treekeeper_core::model::pauses::Pause;
+use treekeeper_core::model::order::Hold;
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::report::interventions;
 
-use crate::app::Problem;
-use crate::app::actor::actor;
-use crate::app::pause::{pause, until};
-use crate::app::session::on_writing_session;
+use crate::app::pause::until;
+use crate::app::problem::Problem;
 use crate::app::znode_path::znode_path;
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
-use crate::cli::runtime::block_on;
-use crate::cli::say;
+use crate::cli::pauses::set_pause;
 use crate::cli::server::ServerArgs;
-use crate::cli::stdout::print_json;
 
 const EXAMPLES: &str = "\
 Examples:
   treekeeper pause                             the hosts hold until the next sync
   treekeeper pause --sync --until 2h           no daemon deploys a new commit for two hours
   treekeeper pause --heal /app --until 30m     no daemon reverts changes of /app for half an hour
-  treekeeper pause --sync --until 0s           ends that pause now";
+  treekeeper resume --sync                     ends the pause of syncs now";
 
 /// Set the version of /hosts to False: hosts hold; the next sync does not wait for hosts to converge, and
 /// ends the pause
@@ -75,24 +69,5 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
                 .with_hint("add --sync or --heal; the hosts are held until the next sync"));
         }
     };
-    if let Some(daemon) = daemon {
-        return daemon.order(&What::Pause(hold), options.reason.as_deref());
-    }
-    let added = Pause {
-        hold,
-        by: actor(),
-        reason: options.reason.clone(),
-        at: now,
-    };
-    let connection = global.settings()?.connection()?;
-    let text = block_on(on_writing_session(&connection, async |session| {
-        pause(session, &added).await
-    }))?;
-    if !global.quiet {
-        say::say(&text);
-    }
-    if global.json {
-        print_json(&interventions::said(text))?;
-    }
-    Ok(Exit::Done)
+    set_pause(global, daemon, hold, options.reason.clone())
 }

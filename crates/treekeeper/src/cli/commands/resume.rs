@@ -1,8 +1,12 @@
 //! `resume`: ends a stop or a pause.
 
+use crate::app::znode_path::znode_path;
+use crate::cli::pauses::set_pause;
 use clap::Args;
 use treekeeper_core::intervention::Command;
+use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::order::What;
+use treekeeper_core::operation::Timestamp;
 
 use crate::app::Problem;
 use crate::cli::exit::Exit;
@@ -18,12 +22,30 @@ pub struct ResumeArgs {
     /// Let hosts run VERSION although the tree is that of another commit
     #[arg(long, short, requires = "version")]
     force: bool,
+    /// End the pause of `pause --sync` instead
+    #[arg(long, conflicts_with_all = ["version", "heal"])]
+    sync: bool,
+    /// End the pauses of healing at this znode and below it instead [default: all]
+    #[arg(long, value_name = "PATH", num_args = 0..=1, conflicts_with = "version")]
+    heal: Option<Option<String>>,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 /// Restores a version and reports what happens next.
 pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
+    // Over by every clock, also by a daemon's that is behind ours.
+    let until = Timestamp::UNIX_EPOCH;
+    let ended = match &options.heal {
+        Some(path) => Some(Hold::Heal {
+            path: path.as_deref().map(znode_path).transpose()?,
+            until,
+        }),
+        None => options.sync.then_some(Hold::Sync { until }),
+    };
+    if let Some(hold) = ended {
+        return set_pause(global, options.server.daemon(global)?, hold, None);
+    }
     let version = options.version.clone();
     if let Some(daemon) = options.server.daemon(global)? {
         return daemon.order(

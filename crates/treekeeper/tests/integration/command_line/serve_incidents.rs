@@ -97,3 +97,31 @@ fn a_sync_from_the_plan_page_deploys_the_reviewed_commit_or_none() {
     send("POST /api/v1/sync", &format!("{{\"commit\":\"{unseen}\"}}"));
     desk.wait_for(&unseen);
 }
+
+#[test]
+fn resume_ends_each_kind_of_pause() {
+    let desk = Desk::new();
+    let run = |line: &str| {
+        desk.treekeeper
+            .run(&line.split(' ').collect::<Vec<_>>())
+            .expect(0)
+            .stderr
+    };
+    let pauses = || desk.treekeeper.stdout(&["status"]).matches(" until ").count();
+    run("sync");
+    for held in ["--sync", "--heal /app", "--heal /app/a", "--heal /other"] {
+        run(&format!("pause {held} --until 1h"));
+    }
+    assert!(
+        run("resume --heal /app/b").starts_with("A wider pause still holds it. Healing of /app is paused")
+    );
+    assert_eq!(
+        run("resume --sync"),
+        "Syncs by daemons are not paused any more.\n"
+    );
+    assert_eq!(pauses(), 3);
+    run("resume --heal /app");
+    assert_eq!(pauses(), 1);
+    run("resume --heal");
+    assert_eq!(pauses(), 0);
+}

@@ -165,13 +165,21 @@ fn indexes(located: Vec<Located>, part_bytes: usize) -> impl Iterator<Item = Vec
 }
 
 /// Returns the stored parts to delete, entire backups and the oldest first, so that `new` ones fit beside the rest;
-/// `None` if their own backup does not fit alone.
-pub fn evicted(stored: &BTreeSet<PartName>, new: &[Part], bytes_max: usize) -> Option<Vec<PartName>> {
+/// `None` if that takes their own backup, or the one that is to be `kept`.
+pub fn evicted(
+    stored: &BTreeSet<PartName>,
+    new: &[Part],
+    bytes_max: usize,
+    kept: Option<u64>,
+) -> Option<Vec<PartName>> {
     let all = || stored.iter().chain(new.iter().map(|part| &part.name));
     let (mut bytes, mut count): (usize, usize) = (all().map(|name| name.bytes).sum(), all().count());
     let own = new.first().map(|part| part.name.number);
     let mut evicted: Vec<PartName> = Vec::new();
-    for name in stored.iter().filter(|name| Some(name.number) != own) {
+    for name in stored
+        .iter()
+        .filter(|name| ![own, kept].contains(&Some(name.number)))
+    {
         let is_begun = evicted.last().is_some_and(|last| last.number == name.number);
         if !is_begun && bytes <= bytes_max && count <= PARTS_MAX {
             break;
@@ -260,7 +268,7 @@ mod tests {
         let stored: BTreeSet<PartName> = (1..=3).flat_map(backup).map(|part| part.name).collect();
         let size: usize = backup(1).iter().map(|part| part.name.bytes).sum();
         let numbers = |new: u64, bytes_max| {
-            let evicted = evicted(&stored, &backup(new), bytes_max)?;
+            let evicted = evicted(&stored, &backup(new), bytes_max, None)?;
             Some(evicted.iter().map(|name| name.number).collect::<Vec<_>>())
         };
         assert_eq!(numbers(4, 4 * size), Some(vec![]));

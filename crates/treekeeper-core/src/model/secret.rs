@@ -24,8 +24,11 @@ use super::ZnodePath;
 pub const MASK: &str = "•••";
 
 /// Returns whether all data of a znode are taken for secrets: its own name looks secret, or a znode above is a place of
-/// secrets, such as `/secrets`.
+/// secrets, such as `/secrets`. A part of a backup may hold any.
 pub fn is_secret_place(path: &ZnodePath, extra: &[String]) -> bool {
+    if super::backup::is_backup(path) {
+        return true;
+    }
     let mut names = path.names().rev();
     names.next().is_some_and(|own| looks_secret(own, extra)) || names.any(|above| holds_secrets(above, extra))
 }

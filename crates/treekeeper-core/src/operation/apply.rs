@@ -23,7 +23,8 @@ impl Operation {
         if self.last_look {
             return self.looked_last();
         }
-        let is_announced = self.options.policy.intent == Intent::Rollback || self.restored().is_some();
+        let is_announced = self.options.policy.intent == Intent::Rollback
+            || (self.restored().is_some() && self.attempt.replans == 0);
         if self.options.mode == Mode::Apply && is_announced {
             let batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
             self.said.events.push(Event::Planned(plan.clone(), batches));
@@ -31,6 +32,7 @@ impl Operation {
         let mut blockers = protected(&plan);
         blockers.extend(self.losses(&plan));
         blockers.extend(drift);
+        self.warn_of_masked_acls(&plan);
         blockers.extend(self.judge_backup());
         match self.options.mode {
             Mode::Plan => {

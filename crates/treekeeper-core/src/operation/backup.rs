@@ -73,7 +73,7 @@ impl Operation {
             .iter()
             .map(|(it, ..)| it.data.len() + it.path.as_str().len());
         let is_small = bytes.sum::<usize>() <= rules.bytes_max;
-        let fits = || backup::evicted(&BTreeSet::new(), &self.parts(0), rules.bytes_max).is_some();
+        let fits = || backup::evicted(&BTreeSet::new(), &self.parts(0), rules.bytes_max, None).is_some();
         match () {
             () if wanted.is_empty() => None,
             () if rules.bytes_max == 0 => Some(Unsaved::Off),
@@ -147,8 +147,9 @@ impl Operation {
         let (leftovers, stored): (BTreeSet<_>, BTreeSet<_>) =
             store.parts.iter().flatten().copied().partition(is_leftover);
         let (parts, bytes_max) = (self.parts(number), self.context.backup.bytes_max);
-        let Some(evicted) = backup::evicted(&stored, &parts, bytes_max) else {
-            return self.cannot_back_up(Unsaved::TooLarge(bytes_max));
+        let kept = self.restored().and_then(|restore| restore.rest_in);
+        let Some(evicted) = backup::evicted(&stored, &parts, bytes_max, kept) else {
+            return self.cannot_back_up(kept.map_or(Unsaved::TooLarge(bytes_max), Unsaved::WouldEvict));
         };
         let directory = store.parts.is_none().then(|| Op::create_empty(BACKUPS_PATH));
         let deletes = leftovers

@@ -49,6 +49,25 @@ impl Operation {
         }
     }
 
+    /// Warns if drift cannot be told from the commit's changes, so that `on_drift` has no effect.
+    pub(super) fn warn_of_unknown_drift(&mut self, plan: &Plan) {
+        let spares = self.options.on_drift != OnDrift::Overwrite && !plan.is_empty();
+        let Some(deployed) = self
+            .cluster
+            .deployed()
+            .filter(|_| spares && self.earlier_trees().is_empty())
+        else {
+            return;
+        };
+        let mode = self.options.on_drift.word();
+        let warning = format!(
+            "on_drift = \"{mode}\" does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
+        );
+        if !self.receipt.warnings.contains(&warning) {
+            self.receipt.warnings.push(warning);
+        }
+    }
+
     /// Returns why a plan may not be applied under `on_drift = "refuse"`.
     pub(super) fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
         let new = self

@@ -48,7 +48,7 @@ pub(super) fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failu
             Ok(plan::diff(&graft.desired, live, &diff_options))
         }
         Edit::Properties(changes) => with_properties(&options.base, changes, live),
-        Edit::Restore(originals) => super::restore::plan(originals, live),
+        Edit::Restore(restore) => super::restore::plan(restore, live),
         Edit::Bytes(data) => {
             let node = readable(&options.base, live)?;
             Ok(with_data(&options.base, node, data.clone(), node.data == *data))
@@ -69,7 +69,7 @@ pub(super) fn scope(options: &EditOptions) -> Scope {
                 vec![options.base.clone()],
             )
         }
-        Edit::Restore(originals) => super::restore::scope(originals),
+        Edit::Restore(restore) => super::restore::scope(&restore.znodes),
         Edit::Properties(_) | Edit::Bytes(_) => Scope::new(
             Vec::new(),
             // What is beside a `hosts` says whether it is another cluster's.

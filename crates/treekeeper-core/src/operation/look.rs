@@ -109,6 +109,7 @@ impl Operation {
         }
         let live = &*live;
         self.settle_drift(&mut plan, live);
+        self.warn_of_unknown_drift(&plan);
         let drift = self.refused_drift(&plan, live);
         if let Some(redaction) = &self.redaction {
             plan = clear(plan, self.desired(), redaction);

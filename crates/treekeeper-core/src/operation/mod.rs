@@ -60,7 +60,7 @@ pub use failure::{Failure, FailureKind};
 pub use held::LockHeld;
 pub use hooks::{Approval, Hook};
 pub use known::KnownCommits;
-pub use options::{Context, Edit, EditOptions, Mode, SyncOptions, Wanted};
+pub use options::{Context, Edit, EditOptions, Mode, Restore, SyncOptions, Wanted};
 pub use outcome::{Event, Outcome, Receipt};
 pub use refusal::{CheckOutcome, Refusal};
 pub use restricted::Restricted;

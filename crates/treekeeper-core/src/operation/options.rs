@@ -118,6 +118,15 @@ pub enum Edit {
     Properties(Vec<(crate::model::Text, crate::model::Value)>),
     /// `set --raw`: exactly these data of the base node.
     Bytes(SharedBytes),
-    /// `restore`: these znodes as a backup has them, sorted by path.
-    Restore(Arc<[Original]>),
+    Restore(Arc<Restore>),
+}
+
+/// What `restore` puts back.
+#[derive(Clone, Debug)]
+pub struct Restore {
+    pub znodes: Vec<Original>,
+    /// Their ancestors in the same backup, which are restored only if they are absent.
+    pub parents: Vec<Original>,
+    /// The backup, if it has other znodes too: it must outlive this restore.
+    pub rest_in: Option<u64>,
 }

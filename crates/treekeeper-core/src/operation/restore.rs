@@ -3,32 +3,53 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
-use super::{Edit, EditOptions, Failure, Goal, Operation, Scope, denial};
+use super::{Edit, EditOptions, Failure, Goal, Operation, Restore, Scope, denial};
 use crate::model::acl::Acl;
 use crate::model::backup::Original;
-use crate::model::{LiveTree, SharedBytes, ZnodePath};
+use crate::model::{LiveTree, SharedBytes, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
 
 impl Operation {
     /// Returns the znodes to put back, if this is a restore.
-    pub(super) fn restored(&self) -> Option<&[Original]> {
+    pub(super) fn restored(&self) -> Option<&Restore> {
         match &self.goal {
             Goal::Edit(EditOptions {
-                edit: Edit::Restore(originals),
+                edit: Edit::Restore(restore),
                 ..
-            }) => Some(originals),
+            }) => Some(restore),
             _ => None,
         }
     }
 
     /// Returns the saved ACLs of the znodes that a restore writes.
     pub(super) fn restored_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
-        let Some(originals) = self.restored() else {
+        let Some(restore) = self.restored() else {
             return BTreeMap::new();
         };
         let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
-        let originals = originals.iter().filter(|it| written.contains(&it.path));
+        let originals = restore
+            .znodes
+            .iter()
+            .chain(&restore.parents)
+            .filter(|it| written.contains(&it.path));
         originals.map(|it| (it.path.clone(), it.acl.clone())).collect()
+    }
+
+    /// Warns of restored znodes whose ACLs were saved without the hashes of their digests.
+    pub(super) fn warn_of_masked_acls(&mut self, plan: &Plan) {
+        const NAMED_MAX: usize = 5;
+        let acls = self.restored_acls(plan);
+        let created = plan.parts().0.iter().map(Change::path);
+        let masked = created.filter(|path| acls.get(path).is_some_and(Acl::is_masked));
+        let masked: Vec<_> = masked.map(|path| printable(path.as_str())).collect();
+        let warning = format!(
+            "the `digest` entries in the ACL of {} cannot be restored, since ZooKeeper hid their hashes from \
+             treekeeper; add them again with `setAcl`",
+            listed(&masked, NAMED_MAX)
+        );
+        if !masked.is_empty() && !self.receipt.warnings.contains(&warning) {
+            self.receipt.warnings.push(warning);
+        }
     }
 }
 
@@ -44,11 +65,13 @@ pub(super) fn scope(originals: &[Original]) -> Scope {
 }
 
 /// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
-pub(super) fn plan(originals: &[Original], live: &LiveTree) -> Result<Plan, Failure> {
-    let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.iter().map(|it| (&it.path, &it.data)).collect();
+pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
+    let absent = restore.parents.iter().filter(|it| live.find(&it.path).is_none());
+    let originals = restore.znodes.iter().chain(absent);
+    let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
     let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
     let (mut plan, mut sets, mut parents) = (Plan::default(), Vec::new(), BTreeMap::new());
-    for path in with_ancestors(originals) {
+    for path in with_ancestors(&restore.znodes) {
         let data = saved.get(&path).map(|data| SharedBytes::clone(data));
         match (found(&path), data) {
             (None, data) => {

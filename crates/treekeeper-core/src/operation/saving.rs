@@ -49,6 +49,8 @@ pub enum Unsaved {
     Declined,
     #[error("the backup does not fit into the {0} bytes of [backup] bytes_max")]
     TooLarge(usize),
+    #[error("the backup would evict backup {0}, which is not completely restored")]
+    WouldEvict(u64),
     #[error("the backup cannot be written to {BACKUPS_PATH}: {}", printable(.0))]
     Unwritable(String),
 }
@@ -56,7 +58,7 @@ pub enum Unsaved {
 impl Unsaved {
     /// Returns whether a backup was wanted.
     pub fn is_failure(&self) -> bool {
-        matches!(self, Unsaved::TooLarge(_) | Unsaved::Unwritable(_))
+        !matches!(self, Unsaved::Off | Unsaved::Declined)
     }
 }
 

@@ -4,7 +4,6 @@
 
 use std::borrow::Cow;
 
-use crate::model::backup::is_backup;
 use crate::model::secret::{
     MASK, is_one_of, is_secret_place, items_behind_options, keys_beside, looks_secret, secrets_in,
     without_secrets,
@@ -33,10 +32,8 @@ impl<'a> Secrets<'a> {
     /// Returns how the data of the znode at `path` are shown.
     pub fn at(self, path: &ZnodePath) -> Secrets<'a> {
         match self {
-            Secrets::Masked(extra) if is_secret_place(path, extra) || is_backup(path) => Secrets::All(None),
-            Secrets::Hashed(extra, key) if is_secret_place(path, extra) || is_backup(path) => {
-                Secrets::All(Some(key))
-            }
+            Secrets::Masked(extra) if is_secret_place(path, extra) => Secrets::All(None),
+            Secrets::Hashed(extra, key) if is_secret_place(path, extra) => Secrets::All(Some(key)),
             other => other,
         }
     }

@@ -110,7 +110,7 @@ fn lifting(lift: &Lift, command: Command) -> String {
         }
         (Lift::Backup, _) => {
             "raise `bytes_max` in [backup] or allow writing to /treekeeper/backups; an admin can sync without a backup: \
-             `treekeeper sync --no-backup`"
+             `treekeeper sync --no-backup`, with `--repair` for a heal"
                 .to_owned()
         }
         (Lift::Veto, _) => "fix what the command reports, or change [[before_sync]] in the configuration".to_owned(),
@@ -320,7 +320,7 @@ fn fixing(fix: &Fix) -> &'static str {
         }
         Fix::HostsNode => "look at it (`treekeeper tree`), and set it: `treekeeper resume VERSION`",
         Fix::Unread => {
-            "let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's"
+            "let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's"
         }
         Fix::Text => {
             "replace the text with `string_value='...'`, or import a tree file that has the properties"

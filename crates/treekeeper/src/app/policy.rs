@@ -67,6 +67,10 @@ impl SyncPolicy {
             chroot_bytes: chroot.len(),
             acl_bytes: Wire::acl_bytes(acl),
         };
+        if config.repair && config.on_drift.is_some_and(|mode| mode != OnDrift::Overwrite) {
+            let message = "`repair = true` overwrites drift, so `on_drift` can only be \"overwrite\"";
+            return Err(Problem::configuration(message));
+        }
         let budget = DeleteBudget::default();
         Ok(SyncPolicy {
             lock,

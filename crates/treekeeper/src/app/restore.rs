@@ -7,7 +7,7 @@ use treekeeper_core::model::backup::{Located, Original};
 use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::{Edit, EditOptions, Operation, Outcome, Receipt, Timestamp};
+use treekeeper_core::operation::{Edit, EditOptions, Operation, Outcome, Receipt, Restore, Timestamp};
 
 use super::pause;
 use super::problem::Problem;
@@ -31,11 +31,7 @@ impl From<BackupFault> for Problem {
 ///
 /// # Errors
 /// No such backup, a path that it does not have, a damaged part; NoAuth, a lost session.
-pub async fn originals(
-    session: &Session,
-    number: u64,
-    paths: &[ZnodePath],
-) -> Result<Vec<Original>, Problem> {
+pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> Result<Restore, Problem> {
     let stored = zk::list_backups(session).await?.unwrap_or_default();
     let mut located = zk::read_index(session, &stored, number).await?;
     if located.is_empty() {
@@ -59,21 +55,29 @@ pub async fn originals(
         .with_code(Code::NO_NODE)
         .with_hint(format!("`treekeeper history show {number}` lists its znodes")));
     }
-    located.retain(|it| paths.is_empty() || paths.iter().any(|path| is_within(it, path)));
+    let all = located.len();
+    let is_asked = |path: &ZnodePath| paths.is_empty() || paths.iter().any(|asked| path.is_within(asked));
+    let is_needed = |path: ZnodePath| is_asked(&path) || paths.iter().any(|asked| asked.is_within(&path));
+    located.retain(|it| ZnodePath::of_server(&it.path).is_none_or(is_needed));
     let originals = zk::read_backup(session, &stored, number, &located).await?;
-    match originals.iter().any(|original| original.path.is_reserved()) {
-        true => Err(BackupFault::Damaged(number).into()),
-        false => Ok(originals),
+    if originals.iter().any(|original| original.path.is_reserved()) {
+        return Err(BackupFault::Damaged(number).into());
     }
+    let (znodes, parents): (Vec<_>, _) = originals.into_iter().partition(|it| is_asked(&it.path));
+    Ok(Restore {
+        rest_in: (znodes.len() < all).then_some(number),
+        znodes,
+        parents,
+    })
 }
 
 /// Returns the job that puts znodes back, or only shows that.
-pub fn restore(syncer: &Syncer, originals: Vec<Original>, dry_run: bool) -> Job {
+pub fn restore(syncer: &Syncer, restore: Restore, dry_run: bool) -> Job {
     let edit = EditOptions {
         dry_run,
         policy: syncer.policy.of_edit(None),
         base: ZnodePath::root(),
-        edit: Edit::Restore(originals.into()),
+        edit: Edit::Restore(restore.into()),
     };
     Job {
         operation: Operation::edit(edit, syncer.context()),

@@ -105,9 +105,9 @@ impl DaemonLog {
         match receipt.outcome {
             Outcome::Applied if !self.quiet => {
                 say::lines(&summary::changes(receipt, summary::CHANGES_SHOWN_MAX));
+                say::lines(&self.ending(receipt));
                 say::lines(&summary::lines(receipt, "Healed"));
             }
-            Outcome::Applied => {}
             _ => say::lines(&self.ending(receipt)),
         }
     }

@@ -23,7 +23,7 @@ use super::git_thread::GitThread;
 use super::job::no_repository;
 use super::link::force_aside;
 use super::live::Live;
-use super::look_around::{dropped, note_missed, restricted};
+use super::look_around::{dropped, foresee_backup, note_missed, restricted};
 use super::outline_file::OutlineFile;
 use super::prefetch::Prefetch;
 use super::{Job, Link, RepositorySource, Updates};
@@ -322,6 +322,7 @@ impl Driver<'_> {
             }
             Outcome::Planned if !self.cancel.is_cancelled() => {
                 receipt.restricted = restricted(&self.link.session, receipt).await;
+                foresee_backup(&self.link.session, receipt).await;
             }
             _ => {}
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_core::model::Grants;
+use treekeeper_core::model::OnDrift;
 use treekeeper_core::report::{Command, summary};
 
 use crate::app::request::SyncRequest;
@@ -60,6 +61,18 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
         ..settings.connection()?
     };
     let saved = Arc::new(plan_file::read(&options.file)?);
+    let keeps = |mode| mode == OnDrift::Keep;
+    if options
+        .on_drift
+        .asked()
+        .is_some_and(|asked| keeps(asked) != keeps(saved.options.on_drift))
+    {
+        let saved = saved.options.on_drift.word();
+        return Err(Problem::usage(format!(
+            "the plan was made with --on-drift {saved}, which chose its operations"
+        ))
+        .with_hint("leave out --on-drift, or pass it to `treekeeper plan --out FILE`"));
+    }
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
     plan_file::check_servers(&saved, &syncer)?;

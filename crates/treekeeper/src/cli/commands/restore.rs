@@ -61,13 +61,15 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
     let pause = match options.dry_run {
         true => None,
         false => Some(block_on(on_writing_session(&connection, async |session| {
-            pause_healing(session, &saved, number, &syncer.actor).await
+            pause_healing(session, &saved.znodes, number, &syncer.actor).await
         }))?),
     };
     let redaction = settings.redaction();
     let (mut print_event, mut printed) = (say::event_printer(global.quiet), Ok(()));
     let mut print_plan = |event: &Event| match event {
-        Event::Planned(plan, batches) if !global.json => printed = print_changes(plan, batches, &redaction),
+        Event::Planned(plan, batches) if !global.json && !global.quiet => {
+            printed = print_changes(plan, batches, &redaction)
+        }
         Event::Planned(..) => {}
         event => print_event(event),
     };

@@ -143,13 +143,13 @@ fn a_znode_that_may_not_be_read() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     error[TK1104]: ZooKeeper denies reading /a/e
-    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
     ");
     scene.configure(BATCHED);
     said(&["sync"]);
     assert_snapshot!(said(&["plan"]), @"
     error[TK1104]: ZooKeeper denies reading /a/e
-    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
     ");
     assert_snapshot!(said(&["tree"]), @"
     error[TK1104]: the tree is not complete: 1 znode may not be read

@@ -181,6 +181,13 @@ fn a_command_goes_on_without_a_backup_and_says_so() {
             .set_acl("/treekeeper/backups", &read_only, -1),
     )
     .unwrap();
+    scene.session.set("/app", b"theirs");
+    assert!(
+        scene
+            .said(&["plan"])
+            .contains("ZooKeeper denies creating in /treekeeper/backups")
+    );
+    scene.session.set("/app", b"{\"n\":1}");
     assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: the ACL denies it");
     scene.said(&["restore", "2"]);
 }
@@ -216,6 +223,11 @@ fn a_backup_has_the_acl_of_its_original() {
         );
         assert!(!String::from_utf8_lossy(&read.unwrap_or_default().0).contains("hunter2"));
     }
+    assert!(
+        !scene
+            .printed(&["tree", "--mask", "/treekeeper"])
+            .contains("hunter2")
+    );
     scene.said(&["restore", "2"]);
     assert_eq!(
         (acl(), ada.text("/app/private")),
@@ -226,4 +238,69 @@ fn a_backup_has_the_acl_of_its_original() {
     scene.session.create("/app/private", b"public");
     scene.said(&["restore", "2"]);
     assert_eq!(acl(), original);
+}
+
+#[test]
+fn a_partial_restore_keeps_the_rest_and_brings_absent_parents_back() {
+    let scene = Scene::synced(&FILES);
+    scene.configure("[backup]\nbytes_max = 5000\n");
+    let own = [Acl::anyone(
+        Permissions::READ | Permissions::CREATE | Permissions::DELETE,
+    )];
+    wait(
+        scene
+            .session
+            .client()
+            .create("/app/p", b"parent", &own, CreateMode::Persistent),
+    )
+    .unwrap();
+    scene.session.create("/app/p/a", &[1; 1_500]);
+    scene.session.create("/app/p/b", &[2; 1_500]);
+    scene.said(&["sync", "--repair"]);
+    scene.said(&["restore", "2", "/app/p/a"]);
+    assert_eq!(scene.session.text("/app/p"), "parent");
+    assert_eq!(wait(scene.session.client().get_acl("/app/p")).unwrap().0, own);
+    scene.session.set("/app/p/a", &[3; 2_500]);
+    assert!(
+        scene
+            .said(&["restore", "2", "/app/p/a"])
+            .contains("would evict backup 2")
+    );
+    scene.said(&["restore", "2", "/app/p/b"]);
+    assert_eq!(scene.session.get("/app/p/b"), [2; 1_500]);
+}
+
+#[test]
+fn an_acl_that_cannot_be_restored_is_warned_of() {
+    let scene = Scene::synced(&FILES);
+    let secret = scene
+        .treekeeper
+        .file("digest", "ada:secret")
+        .display()
+        .to_string();
+    scene.configure(&format!("[auth]\ndigest = {{ file = {secret:?} }}\n"));
+    let acl = [
+        Acl::anyone(Permissions::READ),
+        Acl::new(Permissions::ALL, "digest", "solr:hash"),
+    ];
+    wait(
+        scene
+            .session
+            .client()
+            .create("/app/theirs", b"x", &acl, CreateMode::Persistent),
+    )
+    .unwrap();
+    scene.said(&["sync", "--repair"]);
+    let said = scene.said(&["restore", "2"]);
+    let restored = wait(
+        OtherClient::with(with_digest(&scene.connect, "ada:secret"))
+            .client()
+            .get_acl("/app/theirs"),
+    );
+    // Not every server hides hashes.
+    assert_eq!(
+        said.contains("cannot be restored"),
+        restored.unwrap().0 != acl,
+        "{said}"
+    );
 }

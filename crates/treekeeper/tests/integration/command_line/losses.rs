@@ -100,7 +100,7 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     error[TK1104]: ZooKeeper denies reading /a/private, /a/secret
-    hint: let treekeeper's identity read it, or name it in `protect` of [delete] if it isn't git's
+    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
     ");
     scene.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
     assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"

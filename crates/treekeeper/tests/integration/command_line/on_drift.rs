@@ -95,6 +95,7 @@ fn a_saved_plan_remembers_that_it_keeps_drift() {
     scene.printed(&["plan", "--on-drift", "keep", "--out", "keep.json"]);
     scene.printed(&["plan", "--out", "all.json"]);
     scene.refusal(&["apply", "all.json", "--on-drift", "refuse"], 3);
+    scene.refusal(&["apply", "keep.json", "--on-drift", "refuse"], 64);
     scene.said(&["apply", "keep.json"]);
     assert_eq!(scene.session.text("/app/new"), "only here");
 }
@@ -106,6 +107,7 @@ fn after_a_force_push_everything_is_overwritten_and_backed_up() {
     scene.repository.git(&["reset", "--hard", "HEAD~1"]);
     scene.commit("rewritten", &[("a.zk", &FIRST.replace("n = 1", "n = 5"))]);
     let said = scene.said(&["sync", "--on-drift", "keep", "--allow-rewind"]);
+    assert!(said.contains("on_drift = \"keep\" does not apply"), "{said}");
     assert!(said.contains("Saved 4 znodes in backup 3"), "{said}");
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
 }

@@ -164,6 +164,10 @@ codes! {
     CONFLICT_IN_TEXT = "TK0504";
     /// A property whose name has quotes around it, which are a part of the name.
     QUOTES_IN_NAME = "TK0505";
+    /// A znode without a rule that is not in the format that its name promises.
+    UNPARSABLE = "TK0580";
+    /// A validation rule that matches no znode.
+    IDLE_RULE = "TK0581";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.
@@ -267,6 +271,10 @@ codes! {
     /// No tree file can hold a part of what was to be exported.
     EXPORT_INCOMPLETE = "TK1138";
     SERVER_SETUP = "TK1139";
+    /// Some drift could not be written into the working copy.
+    CAPTURE_INCOMPLETE = "TK1150";
+    /// The working directory is not in a clone.
+    NO_CLONE = "TK1151";
     /// A URL, name or directory that must not be passed to git.
     GIT_ARGUMENT = "TK1201";
     /// The git command could not be run.
@@ -307,6 +315,12 @@ codes! {
     SUBMODULE = "TK1309";
     /// An anchor, an alias, a tag or a further document in a file of keys.
     ANCHOR_OR_TAG = "TK1310";
+    /// A znode that is not in the format that a rule names.
+    BAD_CONTENT = "TK1380";
+    /// A znode that does not match the schema that a rule names.
+    SCHEMA_VIOLATION = "TK1381";
+    /// A schema that is missing, invalid, or refers to something outside of the commit.
+    BAD_SCHEMA = "TK1382";
 }
 
 #[cfg(test)]

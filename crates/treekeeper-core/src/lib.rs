@@ -5,8 +5,10 @@
 //! observed are arguments. The shell (crate `treekeeper`) does all input and output.
 
 pub mod access;
+pub mod capture;
 pub mod code;
 pub mod convergence;
+pub mod document;
 pub mod exchange;
 pub mod explain;
 pub mod expression;

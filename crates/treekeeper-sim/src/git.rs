@@ -84,6 +84,7 @@ impl Source<'_> {
                 desired: Box::new(joined.desired),
                 protect: Vec::new(),
                 unread: Vec::new(),
+                validated: Default::default(),
             },
             None => Answer::Files {
                 files,

@@ -15,6 +15,7 @@ mod origin;
 mod refusal;
 #[cfg(test)]
 mod tests;
+pub mod validation;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -76,6 +77,8 @@ pub struct Rules {
     pub layers: Layers,
     /// The files that values of properties name.
     pub files: FileValues,
+    /// Names that look secret besides the built-in ones, for diagnostics about the data of znodes.
+    pub secret_names: Vec<String>,
 }
 
 /// What files desire together.

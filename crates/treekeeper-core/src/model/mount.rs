@@ -112,6 +112,17 @@ impl Mount {
         Mount { from, ..self }
     }
 
+    /// Returns the path of a znode below the mount's own, which is empty for that; `None` if it is elsewhere.
+    pub fn path_of<'a>(&self, znode: &'a ZnodePath) -> Option<&'a str> {
+        let rest = || znode.as_str()[self.at.as_str().len()..].trim_start_matches('/');
+        znode.is_within(&self.at).then(rest)
+    }
+
+    /// Returns the file or directory of layout `files` for such a path, named as `from` is.
+    pub fn file_of(&self, path: &str) -> String {
+        below(&self.from, if path.is_empty() { "." } else { path })
+    }
+
     /// Returns whether `from` leads out of the directory of the tree files.
     pub fn leads_outside(&self) -> bool {
         leads_outside(&self.from)

@@ -2,9 +2,10 @@
 //!
 //! What of a plan they forbid is `plan`'s to find.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use super::ZnodePath;
+use super::{NodeId, Tree, ZnodePath};
 
 /// The most globs of one list.
 pub const GLOBS_MAX: usize = 100;
@@ -65,6 +66,29 @@ impl Glob {
     /// Returns whether the path is one of those that are meant.
     pub fn matches(&self, path: &ZnodePath) -> bool {
         self.matches_names(path.names())
+    }
+
+    /// Returns the nodes of a tree that it matches, without visiting those that it can't match.
+    pub fn find<T>(&self, tree: &Tree<T>) -> Vec<NodeId> {
+        let mut found = vec![tree.root()];
+        for part in self.0[1..].split('/') {
+            let above = found.iter().copied();
+            found = if part == ANY_DEPTH {
+                let starts: BTreeSet<NodeId> = above.collect();
+                let mut next = 0;
+                while let Some(id) = found.get(next).copied() {
+                    found.extend(tree.children(id).filter(|child| !starts.contains(child)));
+                    next += 1;
+                }
+                found
+            } else if part.contains('*') {
+                let is_match = |id: &NodeId| name_matches(part.as_bytes(), tree.name(*id).as_bytes());
+                above.flat_map(|id| tree.children(id)).filter(is_match).collect()
+            } else {
+                above.filter_map(|id| tree.child(id, part)).collect()
+            };
+        }
+        found
     }
 
     /// Returns whether the path of these names is one of those that are meant.

@@ -14,7 +14,7 @@ mod tests;
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub use masked::mask_tree;
+pub use masked::{has_secrets, mask_tree, masked_data};
 pub use names::{holds_secrets, looks_secret};
 pub use siblings::{is_one_of, items_behind_options, keys_beside, names_others};
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::{Denial, Failure, LockHeld};
 use crate::gate::Relation;
+use crate::layer::validation::Validated;
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
 use crate::model::remedy::{Again, Fix, Look, Remedy};
@@ -41,6 +42,8 @@ pub enum Answer {
         protect: Vec<Glob>,
         /// Files beside them that are named almost as tree files are, and were not read.
         unread: Vec<String>,
+        /// The validation rules that they have passed.
+        validated: Validated,
     },
     /// To `ReadFiles`, if more than the tree files is wrong: everything that is.
     Invalid(Vec<Diagnostic>),

@@ -140,6 +140,7 @@ impl Operation {
         if let Some(failure) = self.edits_hosts(&plan) {
             return self.fail(failure);
         }
+        self.warn_of_content(&plan);
         self.log_files();
         self.planned(Arc::new(plan), now)
     }
@@ -209,6 +210,20 @@ impl Operation {
                 Ok(plan)
             }
             Goal::Edit(options) => super::edit::plan(options, live),
+        }
+    }
+
+    /// Warns of validation rules that match nothing, and of written znodes without a rule that don't parse.
+    fn warn_of_content(&mut self, plan: &Plan) {
+        let Some(desired) = &self.files.desired else {
+            return;
+        };
+        let written = plan.changes.iter().filter(|change| change.data().is_some());
+        let (written, secrets) = (written.map(Change::path), &self.context.secrets);
+        for warning in self.files.validated.warnings(desired, written, secrets) {
+            if !self.receipt.warnings.contains(&warning) {
+                self.receipt.warnings.push(warning);
+            }
         }
     }
 

@@ -325,6 +325,7 @@ struct Files {
     protect: Vec<Glob>,
     /// Files that are named almost as tree files are.
     unread: Vec<String>,
+    validated: crate::layer::validation::Validated,
 }
 
 /// What was sent, and how far it came.
@@ -411,10 +412,12 @@ impl Operation {
                     desired,
                     protect,
                     unread,
+                    validated,
                 },
             ) => {
                 self.files.protect = protect;
                 self.files.unread = unread;
+                self.files.validated = validated;
                 self.files_read(names, *desired)
             }
             (Stage::ReadingFiles, Answer::Invalid(diagnostics)) => self.end(Outcome::Invalid(diagnostics)),

@@ -8,6 +8,7 @@ pub mod activity;
 mod age;
 pub mod blame;
 pub mod blockers;
+pub mod capture;
 pub mod check;
 mod counted;
 pub mod daemon;

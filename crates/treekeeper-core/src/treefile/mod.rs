@@ -6,6 +6,7 @@
 mod canonical;
 mod chunks;
 pub mod diagnostic;
+pub(crate) mod edit;
 mod encoder;
 mod export;
 mod file_values;

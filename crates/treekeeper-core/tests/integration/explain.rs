@@ -12,8 +12,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::document::Format;
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
 use treekeeper_core::gate::{Absence, Blocker, MissingHost, Relation};
+use treekeeper_core::layer::validation::{Checks, Rule, Sources};
 use treekeeper_core::layer::{LayerLimits, Rules, dangling_links, joined_diagnostics, merge};
 use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_core::model::protect::{Glob, ProtectedBy, Protection};
@@ -22,7 +24,7 @@ use treekeeper_core::operation::{OpFault, Refusal, Stale};
 use treekeeper_core::plan::saved::{SavedFault, StaleItem};
 use treekeeper_core::plan::{DeleteBudget, Lost, Obstacle, OverBudget, TooLarge, Unnamed};
 use treekeeper_core::report::remedies::{Command, sentence};
-use treekeeper_core::treefile::{ParseLimits, SourceFile, parse, warnings};
+use treekeeper_core::treefile::{Label, ParseLimits, SourceFile, parse, warnings};
 
 #[test]
 fn every_entry_is_whole_and_named_once() {
@@ -102,7 +104,7 @@ fn collect(directory: &Path, named: &mut BTreeSet<String>) {
 fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
     let (mut parsed, mut limits) = (ParseLimits::default(), LayerLimits::default());
     let mut trees = Vec::new();
-    let (mut found, mut sources) = (Vec::new(), Vec::new());
+    let (mut found, mut sources, mut rules) = (Vec::new(), Vec::new(), Vec::new());
     for sample in entry.samples.iter().filter(|sample| sample.kind == kind) {
         let (mut name, mut bytes) = ("example.zk", sample.text.clone().into_bytes());
         match sample.label {
@@ -116,6 +118,10 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
             bytes,
         };
         let source = Arc::new(source);
+        if name == "treekeeper.toml" {
+            rules.push(rule(&sample.text, source));
+            continue;
+        }
         sources.push(Arc::clone(&source));
         let (tree, reported) = parse(source, &parsed);
         trees.push(tree);
@@ -127,10 +133,33 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
         Ok(desired) if entry.code.is_warning() => {
             found.extend(sources.iter().flat_map(warnings));
             found.extend(dangling_links(&sources, &desired, &Rules::default()));
+            let checks = Checks::compile(rules, &mut |_| Err(String::new())).unwrap();
+            let files = Sources {
+                tree_files: sources,
+                mounts: &[],
+                rules: &Rules::default(),
+                read: &mut |_| None,
+            };
+            found.extend(files.diagnostics(checks.unparsable(&desired, &[])));
+            found.extend(checks.idle(&desired));
         }
         Ok(_) => {}
     }
     found.iter().map(|diagnostic| diagnostic.code.as_str()).collect()
+}
+
+/// Returns the rule for JSON with the first glob of a settings file.
+fn rule(text: &str, source: Arc<SourceFile>) -> Rule {
+    Rule {
+        paths: vec![Glob::parse(text.split('"').nth(1).unwrap()).unwrap()],
+        format: Format::Json,
+        schema: None,
+        declared: Label {
+            source,
+            span: 0..0,
+            text: String::new(),
+        },
+    }
 }
 
 fn limit(label: &str, parsed: &mut ParseLimits, limits: &mut LayerLimits) {

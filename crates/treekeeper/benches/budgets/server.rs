@@ -152,6 +152,7 @@ async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commi
                 desired: Box::new(desired.clone()),
                 protect: Vec::new(),
                 unread: Vec::new(),
+                validated: Default::default(),
             },
             Step::Prepare { hosts, state } => {
                 zk::prepare(session, hosts.as_ref(), state.as_deref())

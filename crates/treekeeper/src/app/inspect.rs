@@ -5,10 +5,10 @@
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
 use treekeeper_core::model::links::{self, LinkError};
-use treekeeper_core::model::secret::mask_tree;
+use treekeeper_core::model::secret::{has_secrets, mask_tree};
 use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_core::operation::Scope;
-use treekeeper_core::treefile::{Exported, ParseLimits, PrintOptions, export, live_to_json, print};
+use treekeeper_core::treefile::{Exported, LeftOut, ParseLimits, PrintOptions, export, live_to_json, print};
 
 use super::problem::Problem;
 use crate::zk::{self, ReadMethod, Session, ZkError};
@@ -70,6 +70,19 @@ impl Subtree {
                 .collect(),
             left_out: printed.left_out,
         }
+    }
+
+    /// Returns whether plans would mask anything in the persistent znodes below it that are not left out.
+    pub fn has_secrets_below(&self, left_out: &[LeftOut], secret_names: &[String]) -> bool {
+        self.tree.walk_from(self.node()).skip(1).any(|id| {
+            let (path, node) = (self.tree.path(id), self.tree.content(id));
+            let is_left_out = || {
+                left_out
+                    .iter()
+                    .any(|it| it.path != self.path && path.is_within(&it.path))
+            };
+            node.ephemeral_owner.is_none() && has_secrets(&path, &node.data, secret_names) && !is_left_out()
+        })
     }
 
     /// Returns how many znodes may not be read.

@@ -112,6 +112,7 @@ impl Settings {
             layer_limits,
             mounts: self.config.mount.clone(),
             layers: self.path.as_deref().map(Layers::of_path).unwrap_or_default(),
+            secret_names: self.secret_names().to_vec(),
             ..Rules::default()
         }
     }

@@ -3,11 +3,11 @@
 use std::time::SystemTime;
 
 use treekeeper_core::code::Code;
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::remedy::Look;
+use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::{Depth, KnownCommits, Outcome, Receipt, Timestamp};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
 use treekeeper_core::report::status::AheadReport;
@@ -110,4 +110,14 @@ pub async fn deployed(session: &Session) -> Result<Compared, Problem> {
         .with_code(Code::NOTHING_TO_COMPARE)
         .with_remedy(Look::Plan)
     })
+}
+
+/// Returns that a path has no drift because the deployed commit does not manage it.
+pub fn unmanaged(path: &ZnodePath, deployed: &str) -> Problem {
+    Problem::error(format!(
+        "{} is not managed: no file of {deployed:.12} defines it, and nothing would delete it",
+        printable(path.as_str())
+    ))
+    .with_code(Code::NOTHING_TO_COMPARE)
+    .with_remedy(Look::WholeDrift)
 }

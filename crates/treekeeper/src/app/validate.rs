@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use treekeeper_core::layer::validation::{Rule, Sources};
 use treekeeper_core::layer::{self, Declared, Rules};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{DesiredTree, Layers, printable};
@@ -11,6 +12,7 @@ use treekeeper_core::report::files::ValidationReport;
 use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile};
 
 use super::problem::Problem;
+use super::schemas;
 use crate::engine::{self, SettingsFault};
 use crate::git::{self, GitError, OfDirectory, ReadLimits, SETTINGS_FILE};
 
@@ -112,11 +114,18 @@ impl TreeFiles {
         let with_values = engine::with_file_values(rules, files, &mut beside)?;
         let rules = with_values.as_ref().unwrap_or(rules);
         let (desired, mut diagnostics) = layer::read(&self.files, rules);
-        let (mut protect, mut mounts) = (Vec::new(), Vec::new());
+        let (mut protect, mut mounts, mut validate) = (Vec::new(), Vec::new(), Vec::new());
         for (file, beside) in &self.settings {
             match engine::repository_settings(file) {
                 Ok(settings) => {
                     protect.extend(settings.protect);
+                    let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
+                    validate.extend(
+                        settings
+                            .validate
+                            .into_iter()
+                            .map(|rule| (rule, directory.to_owned())),
+                    );
                     let declared = settings.mounts.into_iter();
                     mounts.extend(declared.map(|declared| match beside.as_str() {
                         "" | "." => declared,
@@ -129,12 +138,16 @@ impl TreeFiles {
         mounts.extend(rules.mounts.iter().map(Declared::configured));
         let mounted = mounts.len();
         let desired = match desired {
-            Some(desired) if mounted > 0 => self.mount(desired, mounts, rules, &mut diagnostics)?,
+            Some(desired) if mounted > 0 => self.mount(desired, mounts.clone(), rules, &mut diagnostics)?,
             desired => desired,
         };
         let mut warnings: Vec<_> = self.files.iter().flat_map(treefile::warnings).collect();
         if let Some(desired) = desired.as_ref().filter(|_| diagnostics.is_empty()) {
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
+            let found = self.validate(desired, validate, &mounts, rules).into_iter();
+            let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
+            warnings.extend(warned);
+            diagnostics.extend(wrong);
         }
         Ok(Verdict {
             files: self.files.len(),
@@ -150,6 +163,44 @@ impl TreeFiles {
                 .map(|path| printable(&path.to_string_lossy()).into_owned())
                 .collect(),
         })
+    }
+
+    /// Returns the errors and warnings about the data of znodes; each rule comes with its directory.
+    fn validate(
+        &self,
+        desired: &DesiredTree,
+        validate: Vec<(Rule, PathBuf)>,
+        mounts: &[Declared],
+        rules: &Rules,
+    ) -> Vec<Diagnostic> {
+        let beside = validate.first().map(|(_, beside)| beside.clone());
+        let directory = &self.directory.clone().or(beside).unwrap_or_default();
+        let checks = match schemas::compile(validate, directory, &self.limits) {
+            Ok(checks) => checks,
+            Err(wrong) => return wrong,
+        };
+        let mut findings = checks.violations(desired, None, &rules.secret_names);
+        findings.extend(checks.unparsable(desired, &rules.secret_names));
+        let limits = &self.limits;
+        let sources = Sources {
+            tree_files: self.files.clone(),
+            mounts,
+            rules,
+            read: &mut |path| {
+                let file = engine::regular_file(path, u64::MAX, &mut OfDirectory { directory, limits });
+                let name = directory.join(path).to_string_lossy().into_owned();
+                Some(SourceFile {
+                    name,
+                    ..file.ok()?.ok()?
+                })
+            },
+        };
+        let mut found = sources.diagnostics(findings);
+        // Without a directory nothing is mounted, and a rule may be for those znodes.
+        if self.directory.is_some() || mounts.is_empty() {
+            found.extend(checks.idle(desired));
+        }
+        found
     }
 
     /// Returns the tree with these mounts, if a directory is known to make them from and nothing is wrong with them.
@@ -230,7 +281,8 @@ impl Verdict {
     }
 }
 
-fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnostic {
+/// Returns what is wrong with a settings file as a diagnostic.
+pub(super) fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnostic {
     Diagnostic {
         code: SettingsFault::CODE,
         message: fault.message,

@@ -57,7 +57,7 @@ use commands::agent;
 use commands::demo as demo_command;
 #[cfg(feature = "serve")]
 use commands::serve;
-use commands::{Command, activity, apply, blame, completions, config};
+use commands::{Command, activity, apply, blame, capture, completions, config};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
 use commands::{ln, lock, man, monitor, parse, pause, plan, resolve, resume, rollback, set};
 use commands::{status, stop, sync, token, tree, unpin, validate};
@@ -141,6 +141,7 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
         Command::Blame(options) => blame::run(&global, &options),
         Command::Status(options) => status::run(&global, &options),
         Command::Diff(options) => diff::run(&global, &options),
+        Command::Capture(options) => capture::run(&global, &options),
         #[cfg(feature = "serve")]
         Command::Serve(options) => serve::run(&global, &options),
         Command::Hosts(options) => hosts::run(&global, &options),

@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use treekeeper_core::layer::validation::{Checks, Validated};
 use treekeeper_core::layer::{self, Declared, Evaluated, Index, IndexedFile, Rules};
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure};
@@ -27,6 +28,9 @@ pub(super) struct CommitTree {
     pub index: Option<Index>,
     /// An upper bound of the bytes of all files: tree files, settings, values and mounts.
     pub bytes: u64,
+    /// The validation rules that it has passed.
+    pub checks: Checks,
+    pub validated: Validated,
 }
 
 /// The tree files of a commit. A clone shares them.
@@ -68,6 +72,7 @@ impl CommitTree {
             desired: Box::new(self.desired.clone()),
             protect: self.settings.protect.clone(),
             unread: self.listing.unread.clone(),
+            validated: self.validated.clone(),
         }
     }
 }
@@ -117,13 +122,16 @@ impl Reading<'_> {
             .extend(self.rules.mounts.iter().map(Declared::configured));
         let desired = self.mount(desired, settings.mounts.clone())?;
         let bytes: u64 = listed.files.iter().filter_map(|file| file.bytes).sum();
-        Ok(CommitTree {
+        let tree = CommitTree {
             desired,
             listing: Listing::new(listed, &settings.mounts),
             settings: Arc::new(settings),
             index: indexed.map(|indexed| Index::new(indexed, steps)),
             bytes: bytes + self.mirror.take_bytes_below(),
-        })
+            checks: Checks::default(),
+            validated: Validated::default(),
+        };
+        self.validated(tree, None)
     }
 
     /// Returns what tree files desire, with the files that their values name.

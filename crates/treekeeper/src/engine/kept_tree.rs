@@ -140,6 +140,9 @@ impl KeptTree {
             listing,
             index: Some(Index::new(files, steps)),
             bytes: header.bytes,
+            // Schemas are not kept: with any, all znodes are validated again.
+            checks: Default::default(),
+            validated: Default::default(),
         };
         reading.revise(&known, &changes)
     }

@@ -23,6 +23,8 @@ mod revise;
 mod settings;
 mod source;
 mod updates;
+mod validate_keys;
+mod validation;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::remedy::Again;
@@ -38,10 +40,11 @@ pub use job::Job;
 pub use known_trees::KnownTrees;
 pub use link::{Access, Link};
 pub use live::{CacheClient, CacheRequest};
-pub use mounts::mounted;
+pub use mounts::{kind, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};
+pub use validation::{regular_file, schema_file};
 
 use crate::progress::Amount;
 

@@ -91,14 +91,14 @@ pub fn content(path: &str, files: &mut dyn Below) -> Result<SharedBytes, GitErro
 ///
 /// # Errors
 /// A file that can't be read.
-pub(super) fn read_data(entries: Vec<Entry>, files: &mut dyn Below) -> Result<Vec<SharedBytes>, GitError> {
+pub fn read_data(entries: Vec<Entry>, files: &mut dyn Below) -> Result<Vec<SharedBytes>, GitError> {
     let mut data = Data::default();
     files.read(entries, &mut data)?;
     Ok(data.finish())
 }
 
 /// Returns the rest of a path that is `from` or below it.
-pub(super) fn within<'a>(path: &'a [u8], from: &[u8]) -> Option<&'a [u8]> {
+pub fn within<'a>(path: &'a [u8], from: &[u8]) -> Option<&'a [u8]> {
     if from == b"." {
         return Some(path);
     }
@@ -109,7 +109,8 @@ pub(super) fn within<'a>(path: &'a [u8], from: &[u8]) -> Option<&'a [u8]> {
     }
 }
 
-fn kind(kind: EntryKind) -> Kind {
+/// Returns the kind of an entry as mounts know it.
+pub fn kind(kind: EntryKind) -> Kind {
     match kind {
         EntryKind::File => Kind::File,
         EntryKind::Symlink => Kind::Symlink,

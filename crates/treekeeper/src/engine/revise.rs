@@ -58,13 +58,16 @@ impl Reading<'_> {
         part.desired.follow(&desired);
         let (index, desired) = revised.finish(desired, &part, self.rules)?;
         bytes += self.mirror.take_bytes_below();
-        (bytes <= self.limits.total_bytes_max).then(|| CommitTree {
+        let tree = (bytes <= self.limits.total_bytes_max).then(|| CommitTree {
             desired,
             settings: Arc::clone(&known.settings),
             listing,
             index: Some(index),
             bytes,
-        })
+            checks: Default::default(),
+            validated: Default::default(),
+        })?;
+        self.validated(tree, Some(known)).ok()
     }
 
     /// Returns these tree files.

@@ -1,5 +1,5 @@
-//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, and what it protects from
-//! deletion.
+//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, what it validates, and
+//! what it protects from deletion.
 //!
 //! A committer may do nothing else: every other key belongs in the configuration of the machine that syncs, and is an
 //! error here.
@@ -11,11 +11,13 @@ use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::Declared;
+use treekeeper_core::layer::validation::Rule;
 use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_core::model::{Mount, Revision, printable, quoted};
 use treekeeper_core::operation::Failure;
 use treekeeper_core::treefile::SourceFile;
 
+use super::validate_keys::{self, RuleKeys};
 use crate::git::{FileSink, is_settings_file};
 
 /// The size limit of the file, in bytes.
@@ -29,6 +31,7 @@ pub struct RepositorySettings {
     /// What is never deleted.
     pub protect: Vec<Glob>,
     pub mounts: Vec<Declared>,
+    pub validate: Vec<Rule>,
 }
 
 /// Separates the settings files from the files that git prints, and passes the others on.
@@ -85,6 +88,7 @@ impl FileSink for SettingsApart<'_> {
 struct Settings {
     delete: DeleteSettings,
     mount: Vec<Spanned<Mount>>,
+    validate: Vec<RuleKeys>,
 }
 
 #[derive(Default, Deserialize)]
@@ -107,7 +111,7 @@ impl SettingsFault {
     pub const CODE: Code = Code::CONFIGURATION;
 
     /// The next step.
-    pub const HINT: &str = "in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the \
+    pub const HINT: &str = "in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the \
                             rest belongs into the configuration of the machine that syncs";
 
     fn new(message: &str, span: Option<Range<usize>>) -> SettingsFault {
@@ -146,6 +150,8 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     Ok(RepositorySettings {
         protect: protect.iter().map(parse).collect::<Result<_, _>>()?,
         mounts: settings.mount.into_iter().map(declared).collect(),
+        validate: validate_keys::rules(settings.validate, file)
+            .map_err(|(message, span)| SettingsFault::new(&message, Some(span)))?,
     })
 }
 
@@ -160,7 +166,14 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             .name
             .rsplit_once('/')
             .map(|(directory, _)| directory.to_owned());
-        let RepositorySettings { protect, mounts } = of_one(file, revision)?;
+        let RepositorySettings {
+            protect,
+            mounts,
+            validate,
+        } = of_one(file, revision)?;
+        let beside = directory.as_deref().unwrap_or_default();
+        all.validate
+            .extend(validate.into_iter().map(|rule| rule.below(beside)));
         all.protect.extend(protect);
         all.mounts
             .extend(mounts.into_iter().map(|declared| match &directory {
@@ -248,7 +261,7 @@ mod tests {
         assert_eq!(read(b""), "");
         assert_eq!(read(b"[delete]\n"), "");
         assert_eq!(read(b"[delete]\nprotect = ['/b/**', '/a*']\n"), "/b/** /a*");
-        insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected `delete` or `mount`");
+        insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = []\nznodes_max = 9\n"), @"treekeeper.toml:3 in commit cccccccccccc: unknown field `znodes_max`, expected `protect`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['roles']\n"), @r#"treekeeper.toml:2 in commit cccccccccccc: "roles" in `protect`: a glob begins with a slash, such as /roles/**"#);
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['/a\xff']\n"), @"treekeeper.toml in commit cccccccccccc: it is not UTF-8");

@@ -41,6 +41,8 @@ pub struct OfCommit<'a> {
     limits: &'a ReadLimits,
     /// Whether there may be so many files that what is kept of earlier readings helps.
     is_large: bool,
+    /// The directory from which on files are named.
+    above: String,
     /// What is kept of earlier readings, between a listing and the reading.
     kept: KeptBlobs,
 }
@@ -49,11 +51,20 @@ impl<'a> OfCommit<'a> {
     /// Returns a few files of `revision`.
     pub fn new(mirror: &'a mut Mirror, revision: &'a Revision, limits: &'a ReadLimits) -> OfCommit<'a> {
         OfCommit {
+            above: mirror.directory(),
             mirror,
             revision,
             limits,
             is_large: false,
             kept: KeptBlobs::default(),
+        }
+    }
+
+    /// Returns the same with files named from the top of the commit on.
+    pub fn at_the_top(self) -> OfCommit<'a> {
+        OfCommit {
+            above: String::new(),
+            ..self
         }
     }
 
@@ -67,6 +78,11 @@ impl<'a> OfCommit<'a> {
 }
 
 impl Mirror {
+    /// Returns the directory from which on files are named; empty for the top.
+    pub fn directory(&self) -> String {
+        self.directory.join("/")
+    }
+
     /// Returns how many bytes were read through [`OfCommit`] since this was asked last.
     pub fn take_bytes_below(&mut self) -> u64 {
         std::mem::take(&mut self.bytes_below)
@@ -75,7 +91,7 @@ impl Mirror {
 
 impl Below for OfCommit<'_> {
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
-        let above = self.mirror.directory.join("/");
+        let above = self.above.clone();
         let full = |path: &&str| match (above.as_str(), *path) {
             (above, ".") => above.to_owned(),
             ("", path) => path.to_owned(),

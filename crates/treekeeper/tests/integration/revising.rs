@@ -127,11 +127,12 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
             desired,
             protect,
             unread,
+            validated,
         }) => {
             let DesiredTree { tree, roots, mounted } = *desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {roots:?} {mounted:?} {nodes:?}"
+                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {nodes:?}"
             ))
         }
         other => Err(format!("{other:?}")),
@@ -178,6 +179,50 @@ fn a_revised_commit_of_one_directory_is_the_commit() {
 #[test]
 fn a_revised_commit_of_layers_is_the_commit() {
     agree("base:prod", "sha1", 2);
+}
+
+#[test]
+fn a_revised_commit_is_validated_again_where_data_rules_or_schemas_change() {
+    let repository = Repository::new();
+    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
+    let fresh = Source::new(options, ReadLimits::default()).at("base");
+    let lasting = fresh.clone().remembering();
+    let settings = "mount = [{ at = '/m', from = 'm', layout = 'files' }]\n\
+                    validate = [{ paths = ['/a', '/m/*'], format = 'json', schema = '../s.json' }]";
+    let first = Files::from([
+        ("base/treekeeper.toml", settings),
+        ("base/a.zk", "/a\n  n = 1\n"),
+        ("base/m/x", "{}"),
+        ("base/m/d/y", "not JSON"),
+        ("s.json", r#"{"$ref": "t.json"}"#),
+        ("t.json", r#"{"properties": {"n": {"maximum": 5}}}"#),
+    ]);
+    for (name, text, code) in [
+        ("README", "1", ""),
+        ("base/a.zk", "/a\n  n = 2\n", ""),
+        ("base/a.zk", "/a\n  n = 6\n", "TK1381"),
+        ("base/m/x", "{", "TK1380"),
+        ("base/m/new", "", "TK1380"),
+        ("t.json", r#"{"required": ["m"]}"#, "TK1381"),
+        ("t.json", ABSENT, "TK1382"),
+        (
+            "base/treekeeper.toml",
+            "validate = [{ paths = ['/a'], format = 'xml' }]",
+            "TK1380",
+        ),
+        ("t.json", "true", ""),
+    ] {
+        let mut files = first.clone();
+        files.insert(name, text);
+        let revision = commit(&repository, &files);
+        fresh.source(None).fetch(&KnownCommits::default()).unwrap();
+        let (meaning, has_read_all) = read(&lasting, &revision);
+        assert_eq!(meaning, read(&fresh, &revision).0, "{name}");
+        match meaning {
+            Ok(_) => assert!(code.is_empty() && has_read_all == (name == "README"), "{name}"),
+            Err(found) => assert!(!code.is_empty() && found.contains(code), "{name}: {found}"),
+        }
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
         "treekeeper-core",
         &[
             ("code", 0),
+            ("document", 0),
             ("model", 0),
             ("expression", 0),
             ("treefile", 0),
@@ -24,6 +25,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
             ("operation", 2),
             ("intervention", 2),
             ("convergence", 2),
+            ("capture", 2),
             ("exchange", 3),
             ("reconciler", 3),
             ("report", 3),

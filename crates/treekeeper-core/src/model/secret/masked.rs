@@ -16,10 +16,21 @@ pub fn mask_tree(tree: &mut LiveTree, extra: &[String]) {
         if node.data.is_empty() {
             continue;
         }
-        let properties = masked(&path, decode(&node.data).into_properties(), extra);
-        // Values keep their kinds, so that what could be decoded can be encoded.
-        node.data = encode(&properties).unwrap_or_default().into();
+        node.data = masked_data(&path, &node.data, extra).into();
     }
+}
+
+/// Returns the data of a znode with the secrets in them masked.
+pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &[String]) -> Vec<u8> {
+    // Values keep their kinds, so that what could be decoded can be encoded.
+    encode(&masked(path, decode(data).into_properties(), extra)).unwrap_or_default()
+}
+
+/// Returns whether a plan would mask anything in the data of a znode.
+pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &[String]) -> bool {
+    // A secret in Latin-1 is one too.
+    let properties = decode(String::from_utf8_lossy(data).as_bytes()).into_properties();
+    masked(path, properties.clone(), extra) != properties
 }
 
 fn masked(path: &ZnodePath, properties: Properties, extra: &[String]) -> Properties {

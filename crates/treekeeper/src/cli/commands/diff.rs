@@ -3,9 +3,6 @@
 //! It plans that commit again, with the same function as `plan`, `status` and `sync`.
 
 use clap::Args;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::remedy::Look;
-use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::report::Command;
 
@@ -86,7 +83,7 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
     }
     let plan = receipt.plan.clone().unwrap_or_default();
     if let Some(within) = within.filter(|_| plan.managed == 0 && plan.is_empty()) {
-        return Err(unmanaged(&within, deployed.as_str()));
+        return Err(status::unmanaged(&within, deployed.as_str()));
     }
     let view = View {
         is_drift: true,
@@ -105,13 +102,4 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
     } else {
         Exit::Done
     })
-}
-
-fn unmanaged(path: &ZnodePath, deployed: &str) -> Problem {
-    Problem::error(format!(
-        "{} is not managed: no file of {deployed:.12} defines it, and nothing would delete it",
-        printable(path.as_str())
-    ))
-    .with_code(Code::NOTHING_TO_COMPARE)
-    .with_remedy(Look::WholeDrift)
 }

@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use treekeeper_core::code::Code;
+use treekeeper_core::layer::{ExportedFiles, Rules};
 use treekeeper_core::model::{Layout, RESERVED_ROOTS, ZnodePath, listed, printable};
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::treefile::{Exported, LeftOut, PrintOptions, statements};
@@ -19,7 +21,7 @@ use crate::app::inspect::Subtree;
 use crate::app::session::on_session;
 use crate::app::snapshot::{self, Taker};
 use crate::app::znode_path::znode_path;
-use crate::app::{Problem, export_files as files};
+use crate::app::{Problem, export_files as files, export_secrets};
 use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
@@ -143,20 +145,16 @@ fn export_files(
     let subtree = block_on(on_session(&connection, async |session| {
         Subtree::read(session, &path).await
     }))?;
-    let limits = settings.rules().layer_limits;
-    let exported = match layout {
-        Layout::Files => subtree.to_files(&limits),
-        Layout::Leaves => subtree.to_leaves(&limits),
-    };
+    let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &settings.rules());
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
     if is_written {
         files::write(&exported.files, directory)?;
         mount.iter().try_for_each(files::declare)?;
+    } else {
+        secret_files.clear();
     }
-    if global.json {
-        print_reply(&path, None, &exported.left_out)?;
-    }
+    report(global, &path, None, &exported.left_out, &secret_files)?;
     if is_written && !global.quiet {
         let shown = directory.to_string_lossy();
         let mounted = match options.mount {
@@ -180,6 +178,24 @@ fn export_files(
     end(options.strict, &exported.left_out)
 }
 
+/// Returns the files of a subtree, and those of them that hold secrets once they are at `place`.
+fn in_layout(
+    subtree: &Subtree,
+    path: &ZnodePath,
+    layout: Layout,
+    place: &Path,
+    rules: &Rules,
+) -> (ExportedFiles, Vec<PathBuf>) {
+    if layout == Layout::Files {
+        let exported = subtree.to_files(&rules.layer_limits);
+        let secret_files = export_secrets::of_files(&exported, path, place, rules);
+        return (exported, secret_files);
+    }
+    let exported = subtree.to_leaves(&rules.layer_limits);
+    let has_secrets = subtree.has_secrets_below(&exported.left_out, &rules.secret_names);
+    (exported, Vec::from_iter(has_secrets.then(|| place.to_owned())))
+}
+
 fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
@@ -194,27 +210,31 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         all: options.all,
         values: values_directory(options)?,
     };
+    let rules = settings.rules();
+    let exported = subtree.export(&print_options, &rules.parse_limits);
     let Exported {
         text,
         values,
         left_out,
-    } = subtree.export(&print_options, &settings.rules().parse_limits);
+    } = &exported;
     let is_written = !options.strict || left_out.is_empty();
     if let Some(directory) = options
         .values
         .as_ref()
         .filter(|_| is_written && !values.is_empty())
     {
-        files::write(&values, directory)?;
+        files::write(values, directory)?;
     }
     if is_written && !(global.json && options.output.is_none()) {
-        write(options.output.as_deref(), &text)?;
+        write(options.output.as_deref(), text)?;
     }
-    if global.json {
-        let is_shown = is_written && options.output.is_none();
-        print_reply(&path, is_shown.then_some(&text), &left_out)?;
-    }
-    let reserved = reserved(&text);
+    let beside = print_options.values.as_deref().unwrap_or_default();
+    let output = options.output.as_ref().filter(|_| is_written);
+    let secret_files =
+        output.map(|file| export_secrets::of_tree_file(&exported, &path, file, beside, &rules));
+    let shown = (is_written && output.is_none()).then_some(text);
+    report(global, &path, shown, left_out, &secret_files.unwrap_or_default())?;
+    let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
         say::hint(&format!(
             "no tree file may define {}: take that out, or export one top-level znode at a time, such as \
@@ -234,7 +254,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
             listed(&used, USED_SHOWN_MAX)
         ));
     }
-    end(options.strict, &left_out)
+    end(options.strict, left_out)
 }
 
 /// Returns the directory of --values as the tree file of --output names it.
@@ -277,6 +297,8 @@ struct ExportReply<'a> {
     /// The tree file, unless it was written to a file or not at all.
     text: Option<&'a String>,
     left_out: Vec<LeftOutReply<'a>>,
+    /// The written files that hold something that plans mask.
+    secret_files: Vec<String>,
 }
 
 /// A znode that no tree file can hold.
@@ -298,7 +320,24 @@ impl LeftOutReply<'_> {
     }
 }
 
-fn print_reply(path: &ZnodePath, text: Option<&String>, left_out: &[LeftOut]) -> Result<(), Problem> {
+/// Warns about the files with secrets, and prints the reply for programs if that is asked for.
+fn report(
+    global: &Global,
+    path: &ZnodePath,
+    text: Option<&String>,
+    left_out: &[LeftOut],
+    secret_files: &[PathBuf],
+) -> Result<(), Problem> {
+    let secret_files: Vec<String> = secret_files
+        .iter()
+        .map(|file| file.display().to_string())
+        .collect();
+    secret_files
+        .iter()
+        .for_each(|file| say::warning(&secret_warning(file)));
+    if !global.json {
+        return Ok(());
+    }
     let (outcome, codes) = match left_out {
         [] => (OutcomeWord::Ok, Vec::new()),
         _ => (OutcomeWord::Failed, vec![Code::EXPORT_INCOMPLETE]),
@@ -307,6 +346,7 @@ fn print_reply(path: &ZnodePath, text: Option<&String>, left_out: &[LeftOut]) ->
         path: path.as_str(),
         text,
         left_out: left_out.iter().map(LeftOutReply::of).collect(),
+        secret_files,
     };
     print_json(&Reply::new(outcome, codes, body))
 }

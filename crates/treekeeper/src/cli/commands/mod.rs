@@ -7,6 +7,7 @@ pub mod activity;
 pub mod agent;
 pub mod apply;
 pub mod blame;
+pub mod capture;
 pub mod completions;
 pub mod config;
 #[cfg(feature = "agent")]
@@ -78,6 +79,7 @@ commands! {
     Blame(blame::BlameArgs),
     Status(status::StatusArgs),
     Diff(diff::DiffArgs),
+    Capture(capture::CaptureArgs),
     #[cfg(feature = "serve")]
     Serve(serve::ServeArgs),
     Hosts(hosts::HostsArgs),

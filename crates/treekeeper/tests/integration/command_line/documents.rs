@@ -10,6 +10,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use treekeeper_core::treefile::SourceFile;
+
 use crate::support::treekeeper::Treekeeper;
 
 fn root() -> PathBuf {
@@ -59,6 +61,15 @@ fn every_configuration_in_the_documents_is_ok() {
     for (name, text) in documents() {
         for block in blocks("toml", &text) {
             count += 1;
+            // Only a repository's own settings have these rules.
+            if block.contains("[[validate]]") {
+                let file = SourceFile {
+                    name: name.to_string(),
+                    bytes: block.into(),
+                };
+                treekeeper::engine::repository_settings(&file.into()).unwrap();
+                continue;
+            }
             let file = home.join("checked.toml");
             fs::write(
                 &file,

@@ -141,6 +141,8 @@ fn without_a_code_all_are_listed() {
     TK0503  dangling-link            a link that leads nowhere or in a circle
     TK0504  conflict-in-text         a text holds both sides of a git conflict
     TK0505  quotes-in-name           quotes around a name are a part of it
+    TK0580  unparsable               a znode named like JSON, XML or YAML that does not parse
+    TK0581  idle-rule                a validation rule that matches no znode
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not yet reached the version that it should run (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)
@@ -193,6 +195,8 @@ fn without_a_code_all_are_listed() {
     TK1137  not-properties           the znode holds text, not properties
     TK1138  export-incomplete        no tree file can hold a part of the live tree
     TK1139  server-setup             the servers are configured in a way that treekeeper cannot work with
+    TK1150  capture-incomplete       some drift could not be written into the working copy
+    TK1151  no-clone                 the working directory is not in a clone of a git repository
     TK1201  git-argument             a URL, a name or a directory that git is not given
     TK1202  git-missing              the git command could not be run
     TK1203  mirror                   the mirror of the repository cannot be used
@@ -213,6 +217,9 @@ fn without_a_code_all_are_listed() {
     TK1308  ambiguous-leaf           a key that has no single place or no single text
     TK1309  submodule                a submodule in a mount
     TK1310  anchor-or-tag            a file of keys with an anchor, an alias, a tag or a second document
+    TK1380  bad-content              a znode that is not in the format that a validation rule names
+    TK1381  schema-violation         a znode that does not match the JSON Schema of a validation rule
+    TK1382  bad-schema               the JSON Schema of a validation rule cannot be used
     ");
 }
 
@@ -222,7 +229,7 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
     error: there is no code or name `not-convergd`
-    hint: perhaps `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1015` (not-taken-over) or `treekeeper explain TK0214` (not-json); `treekeeper explain` lists them all
+    hint: perhaps `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1015` (not-taken-over); `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "TK0199"]), @r"
     error: there is no code or name `TK0199`

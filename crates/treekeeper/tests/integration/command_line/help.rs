@@ -23,6 +23,7 @@ fn the_help_of_the_program() {
                    lock
       diff         Show drift: how the live tree differs from the deployed commit, and when and in which
                    transaction it was changed
+      capture      Write drift into the working copy of a clone, so that it can be committed
       serve        Follow the branch until Ctrl-C: deploy each new commit, report or revert drift
       hosts        Show the hosts: versions, who is missing since when, and the rollout
       activity     Show the last 500 things that `treekeeper serve` did or heard: syncs, refusals,

@@ -64,6 +64,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("plan", 0, "sync"),
     ("plan", 0, "sync"),
     ("plan", 0, "diff"),
+    ("error", 1, "capture"),
     ("plan", 0, "set /a n=2"),
     ("plan", 0, "ln /b /a/link"),
     ("plan", 2, "diff --exit-code"),

@@ -98,14 +98,14 @@ fn settings_of_the_repository_that_hold_anything_else() {
     assert_snapshot!(refused("zookeeper = 'evil:2181'\n"), @"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected `delete` or `mount`
-    hint: in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`
+    hint: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
     ");
     assert_snapshot!(refused("[delete]\nprotect = ['roles/**']\n"), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob begins with a slash, such as /roles/**
-    hint: in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
     "#);
     scene.configure("[delete]\nprotect = ['/a//b']\n");
     assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the configuration: "/a//b" in `protect`: there is nothing between two slashes, or after the last one"#);

@@ -115,6 +115,10 @@ fn secret_values_are_never_reported() {
         run(arguments, if is_judged { status_of_release() } else { 0 });
     }
     run(&["set", "/a", &format!("password='{CANARY}-three'")], 0);
+    for arguments in [&["capture", "-v", "--dry-run"][..], &["capture", "--json"]] {
+        let output = scene.treekeeper.run_in(&scene.repository.path(), arguments);
+        assert_silent("capture", &output.expect(0));
+    }
     let file = scene.treekeeper.file("f.zk", tree("four"));
     run(&["import", file.to_str().unwrap(), "--dry-run"], 0);
     run(&["import", file.to_str().unwrap(), "--dry-run", "--json"], 0);
@@ -165,9 +169,9 @@ const MEET_NO_SECRET: [&str; 14] = [
     "help",
 ];
 /// The commands that are tested here.
-const LOOKED_AT: [&str; 16] = [
+const LOOKED_AT: [&str; 17] = [
     "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate", "import", "set",
-    "blame", "diff", "doctor", "config", "serve",
+    "blame", "diff", "doctor", "config", "serve", "capture",
 ];
 
 #[test]

@@ -270,17 +270,17 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     2 | protect = ['/a', 'roles/**']
       |                  ^^^^^^^^^^
-      = help: in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
 
     error: the tree files have 1 error
     "#);
     assert_snapshot!(said("# ours\nzookeeper = 'evil:2181'\n"), @"
-    error[TK1110]: unknown field `zookeeper`, expected `delete` or `mount`
+    error[TK1110]: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`
      --> trees/treekeeper.toml:2:1
       |
     2 | zookeeper = 'evil:2181'
       | ^^^^^^^^^
-      = help: in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
 
     error: the tree files have 1 error
     ");
@@ -290,7 +290,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     1 | [delete
       |        ^
-      = help: in the repository this file holds [[mount]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
 
     error: the tree files have 1 error
     ");

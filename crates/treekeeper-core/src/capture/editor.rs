@@ -1,0 +1,268 @@
+//! A working copy while it is edited: its files, and the znodes that they are meant to desire.
+//!
+//! How each kind of file is edited is in the modules beside this one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use super::working_copy::{Files, WorkingCopy, Znodes, znodes};
+use crate::layer::Declared;
+use crate::model::{DataVersion, decode};
+use crate::model::{DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath};
+use crate::treefile::FileTree;
+
+/// A znode that is not as the deployed commit says.
+#[derive(Clone, Debug)]
+pub struct Drifted {
+    pub path: ZnodePath,
+    /// What a repair would write; `None` if it would delete the znode.
+    pub deployed: Option<SharedBytes>,
+    /// `None` if the znode is missing.
+    pub live: Option<SharedBytes>,
+}
+
+/// Why drift is not captured.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Reason {
+    /// Capturing it would overwrite a change that is not deployed.
+    #[error("the working copy has a different change to it, which is not deployed")]
+    Conflict,
+    /// The live data break a validation rule.
+    #[error("{0}")]
+    Invalid(String),
+    /// No edit of the files has this result.
+    #[error("{0}")]
+    Inexpressible(String),
+}
+
+impl Reason {
+    /// Returns the reason as programs read it.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Reason::Conflict => "conflict",
+            Reason::Invalid(_) => "invalid",
+            Reason::Inexpressible(_) => "inexpressible",
+        }
+    }
+
+    pub(super) fn because(words: &str) -> Reason {
+        Reason::Inexpressible(words.to_owned())
+    }
+}
+
+/// Returns a file of the deployed commit; an empty one if it has none.
+pub(super) type ReadDeployed<'a> = dyn FnMut(&str) -> SharedBytes + 'a;
+
+#[derive(Clone)]
+pub(super) struct Editor<'a> {
+    pub copy: &'a WorkingCopy,
+    pub files: Files,
+    pub znodes: Znodes,
+    pub captured: BTreeMap<ZnodePath, BTreeSet<String>>,
+    /// The tree files as they were parsed last, in the order of their names in the working copy.
+    pub trees: Vec<FileTree>,
+    /// The files that were written since.
+    pub stale: BTreeSet<String>,
+    /// What the current change has replaced, in order.
+    replaced: Vec<(String, Option<SharedBytes>)>,
+}
+
+impl<'a> Editor<'a> {
+    /// Returns an editor without changes; `desired` is what the working copy evaluates to.
+    pub fn new(copy: &'a WorkingCopy, desired: &DesiredTree) -> Editor<'a> {
+        Editor {
+            copy,
+            files: copy.files.clone(),
+            znodes: znodes(desired),
+            captured: BTreeMap::new(),
+            trees: Vec::new(),
+            stale: BTreeSet::new(),
+            replaced: Vec::new(),
+        }
+    }
+
+    /// Edits the files for one znode, completely or not at all.
+    pub fn apply(&mut self, drifted: &Drifted, read_deployed: &mut ReadDeployed<'_>) -> Result<(), Reason> {
+        let edited = self.edit(drifted, read_deployed);
+        let replaced = std::mem::take(&mut self.replaced);
+        let path = drifted.path.clone();
+        match edited {
+            Ok(Some(data)) => self.znodes.insert(path.clone(), data),
+            Ok(None) => self.znodes.remove(&path),
+            Err(reason) => {
+                replaced
+                    .into_iter()
+                    .rev()
+                    .for_each(|(name, bytes)| self.write(&name, bytes));
+                self.replaced.clear();
+                return Err(reason);
+            }
+        };
+        self.captured
+            .insert(path, replaced.into_iter().map(|(name, _)| name).collect());
+        Ok(())
+    }
+
+    /// Returns the data that the files desire after the edit.
+    fn edit(
+        &mut self,
+        drifted: &Drifted,
+        read_deployed: &mut ReadDeployed<'_>,
+    ) -> Result<Option<SharedBytes>, Reason> {
+        let Drifted { path, deployed, live } = drifted;
+        let (ours, layers) = (self.znodes.get(path).cloned(), self.layers_at(path));
+        let is_mounted = !layers.is_empty();
+        if is_same(ours.as_ref(), live.as_ref(), is_mounted) {
+            return Ok(ours);
+        }
+        if let (false, Some(ours), Some(deployed), Some(live)) = (is_mounted, &ours, deployed, live) {
+            return self
+                .change_in_tree_files(path, [ours, deployed, live], read_deployed)
+                .map(Some);
+        }
+        let layout = layers.last().map(|declared| declared.mount.layout);
+        let both = ours
+            .as_ref()
+            .zip(deployed.as_ref())
+            .filter(|_| layout == Some(Layout::Files));
+        let is_checked_out = both.is_some_and(|(ours, deployed)| is_checkout(ours, deployed));
+        if !is_checked_out && !is_same(ours.as_ref(), deployed.as_ref(), is_mounted) {
+            return Err(Reason::Conflict);
+        }
+        self.check_place(path, live.is_some(), &layers)?;
+        match (layout, live) {
+            (Some(Layout::Files), Some(live)) => self.write_mounted(path, live, &layers)?,
+            (Some(Layout::Files), None) => self.delete_mounted(path, &layers, read_deployed)?,
+            (Some(Layout::Leaves), Some(live)) => self.write_leaf(path, live, &layers)?,
+            (Some(Layout::Leaves), None) => self.delete_leaf(path, &layers, read_deployed)?,
+            (None, Some(live)) => self.add_to_tree_files(path, live)?,
+            (None, None) => self.delete_in_tree_files(path, read_deployed)?,
+        }
+        Ok(live.clone())
+    }
+
+    /// Checks that a live znode has a parent in the files, and that a missing one can leave them.
+    fn check_place(&self, path: &ZnodePath, is_live: bool, layers: &[&Declared]) -> Result<(), Reason> {
+        let has_parent = path
+            .parent()
+            .is_none_or(|it| it.is_root() || self.znodes.contains_key(&it));
+        let next = self
+            .znodes
+            .range((Bound::Excluded(path), Bound::Unbounded))
+            .next();
+        Err(Reason::because(match is_live {
+            true if !has_parent => "its parent is not in the working copy: capture that first",
+            false if layers.iter().any(|declared| declared.mount.at == *path) => {
+                "it is the znode of a mount: remove the [[mount]] and its files"
+            }
+            false if next.is_some_and(|(next, _)| next.is_within(path)) => {
+                "the working copy still has znodes below it"
+            }
+            _ => return Ok(()),
+        }))
+    }
+
+    /// Returns the layers of the innermost mount that a znode is in, the lowest first.
+    fn layers_at(&self, path: &ZnodePath) -> Vec<&'a Declared> {
+        let around = self.copy.mounts.iter().filter(|it| path.is_within(&it.mount.at));
+        let innermost = around.clone().map(|it| &it.mount.at).max();
+        around.filter(|it| Some(&it.mount.at) == innermost).collect()
+    }
+
+    /// Replaces, creates or deletes a file.
+    pub fn write(&mut self, name: &str, bytes: Option<SharedBytes>) {
+        let before = match bytes {
+            Some(bytes) => self.files.insert(name.to_owned(), bytes),
+            None => self.files.remove(name),
+        };
+        self.stale.insert(name.to_owned());
+        self.replaced.push((name.to_owned(), before));
+    }
+
+    /// Checks that the last write, which removed a definition that a later one hid, removed only deployed lines: no
+    /// comparison of znodes shows that the user has changed such a definition.
+    pub fn check_hidden(&self, read_deployed: &mut ReadDeployed<'_>) -> Result<(), Reason> {
+        let Some((name, Some(before))) = self.replaced.last() else {
+            return Ok(());
+        };
+        let Some(ours) = self.copy.files.get(name) else {
+            return Ok(());
+        };
+        let deployed = read_deployed(name);
+        let is_deployed = self
+            .files
+            .get(name)
+            .map_or(is_checkout(ours, &deployed), |after| {
+                let [ours, deployed, before, after] =
+                    [ours, &deployed, before, after].map(|it| line_counts(it));
+                let mut removed = before
+                    .iter()
+                    .filter(|(line, count)| after.get(*line) < Some(count));
+                removed.all(|(line, _)| ours.get(line) <= deployed.get(line))
+            });
+        is_deployed.then_some(()).ok_or(Reason::Conflict)
+    }
+
+    /// Returns the tree that the files desire, if it is the intended one.
+    pub fn proved(&self) -> Result<DesiredTree, Reason> {
+        let desired = self.copy.evaluate(&self.files).map_err(|found| {
+            let said = found.first().map(|it| it.said(&self.copy.rules.secret_names));
+            Reason::Inexpressible(format!(
+                "the files would be invalid: {}",
+                said.unwrap_or_default()
+            ))
+        })?;
+        let found = znodes(&desired);
+        let is_intended = |(path, data): (&ZnodePath, &SharedBytes)| {
+            let intended = self.znodes.get(path);
+            intended == Some(data) || is_same(intended, Some(data), desired.is_mounted(path))
+        };
+        match found.len() == self.znodes.len() && found.iter().all(is_intended) {
+            true => Ok(desired),
+            false => Err(Reason::because(
+                "editing its definition would also change other znodes, or not this one",
+            )),
+        }
+    }
+
+    /// Returns the files that differ from the working copy's.
+    pub fn edited_files(&self) -> BTreeMap<String, Option<SharedBytes>> {
+        let names = self.captured.values().flatten();
+        let edited = names.filter(|name| self.files.get(*name) != self.copy.files.get(*name));
+        edited
+            .map(|name| (name.clone(), self.files.get(name).cloned()))
+            .collect()
+    }
+}
+
+/// Returns how often a file has each line, apart from the blanks around it.
+fn line_counts(bytes: &[u8]) -> BTreeMap<&[u8], usize> {
+    let mut counts = BTreeMap::new();
+    for line in bytes.split(|byte| matches!(byte, b'\r' | b'\n')) {
+        *counts.entry(line.trim_ascii()).or_default() += 1;
+    }
+    counts
+}
+
+/// Returns whether a file of a working copy is a committed one; git may have turned all of its line ends into CRLF.
+fn is_checkout(file: &[u8], committed: &[u8]) -> bool {
+    let lines = committed.split(|byte| *byte == b'\n');
+    file == committed || file == lines.collect::<Vec<_>>().join(&b"\r\n"[..])
+}
+
+/// Compares as plans do: mounted znodes by their bytes, others by their meaning.
+pub(super) fn is_same(one: Option<&SharedBytes>, other: Option<&SharedBytes>, is_mounted: bool) -> bool {
+    one == other || (!is_mounted && one.map(|it| decode(it)) == other.map(|it| decode(it)))
+}
+
+/// Returns a tree of one znode, for the functions that export live trees.
+pub(super) fn alone(path: &ZnodePath, data: &SharedBytes) -> (LiveTree, NodeId) {
+    let node = |data| LiveNode {
+        data,
+        version: DataVersion(0),
+        ..LiveNode::unread()
+    };
+    let mut tree = LiveTree::new(node(SharedBytes::default()));
+    let id = tree.add(tree.root(), path.name(), node(data.clone()));
+    (tree, id)
+}

@@ -1,0 +1,125 @@
+//! Captures znodes of mounts with layout `files`.
+
+use super::editor::{Editor, ReadDeployed, Reason, alone};
+use super::working_copy::below;
+use crate::layer::{Declared, export_files};
+use crate::model::file_path;
+use crate::model::{Mount, NODE_DATA_FILE, SharedBytes, ZnodePath};
+
+impl Editor<'_> {
+    /// Writes the data of a znode into the last layer that has a file for it, or else into the last layer.
+    pub(super) fn write_mounted(
+        &mut self,
+        path: &ZnodePath,
+        data: &SharedBytes,
+        layers: &[&Declared],
+    ) -> Result<(), Reason> {
+        let (tree, _) = alone(path, data);
+        if let Some(left_out) = export_files(&tree, tree.root(), &self.copy.rules.layer_limits)
+            .left_out
+            .pop()
+        {
+            return Err(Reason::Inexpressible(left_out.reason));
+        }
+        let has_file = |it: &&&Declared| self.file_with_data(it, path).is_some();
+        let has_directory = |it: &&&Declared| self.has_files(it, path);
+        let layer = layers
+            .iter()
+            .rfind(has_file)
+            .or(layers.iter().rfind(has_directory));
+        let Some(declared) = layer.or(layers.last()) else {
+            unreachable!("a mount has a layer")
+        };
+        let (mount, mut name) = (&declared.mount, place(&declared.mount, path));
+        let is_directory = |name: &str| {
+            let mut inside = below(&self.files, name)
+                .map(|it| it.0)
+                .chain(below(&self.copy.others, name).map(|it| it.0));
+            inside.any(|path| !path.is_empty())
+        };
+        if is_directory(&name) {
+            name = file_path::below(&name, NODE_DATA_FILE);
+        } else if declared.skips(mount.path_of(path).unwrap_or_default()) {
+            return Err(Reason::because("its mount ignores a file of this name"));
+        }
+        let above = std::iter::successors(path.parent(), ZnodePath::parent);
+        for ancestor in above.take_while(|it| it.is_within(&mount.at)) {
+            // A file becomes a directory. Even empty data hide those of an earlier layer.
+            let file = place(mount, &ancestor);
+            if let Some(data) = self.files.get(&file).cloned() {
+                self.write(&file, None);
+                if !data.is_empty()
+                    || layers
+                        .iter()
+                        .any(|it| self.file_with_data(it, &ancestor).is_some())
+                {
+                    self.write(&file_path::below(&file, NODE_DATA_FILE), Some(data));
+                }
+            }
+        }
+        self.write(&name, Some(data.clone()));
+        Ok(())
+    }
+
+    /// Deletes the file of a znode without children in every layer.
+    pub(super) fn delete_mounted(
+        &mut self,
+        path: &ZnodePath,
+        layers: &[&Declared],
+        read_deployed: &mut ReadDeployed<'_>,
+    ) -> Result<(), Reason> {
+        let files = layers
+            .iter()
+            .rev()
+            .filter_map(|it| Some((*it, self.file_with_data(it, path)?)));
+        let files: Vec<(&Declared, String)> = files.collect();
+        for (number, (_, file)) in files.iter().enumerate() {
+            self.write(file, None);
+            if number > 0 {
+                self.check_hidden(read_deployed)?;
+            }
+        }
+        // Git keeps no empty directory: a file must stand for a parent that stays, and no layer may be without files.
+        let parent = path.parent().unwrap_or_else(ZnodePath::root);
+        for (declared, _) in files {
+            let is_kept = layers.iter().any(|it| self.has_files(it, &parent));
+            let empty = [(&parent, is_kept), (&declared.mount.at, false)];
+            if let Some((znode, _)) = empty
+                .iter()
+                .find(|(znode, is_kept)| !is_kept && !self.has_files(declared, znode))
+            {
+                let data = self.znodes.get(*znode).cloned().unwrap_or_default();
+                self.write(
+                    &file_path::below(&place(&declared.mount, znode), NODE_DATA_FILE),
+                    Some(data),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the file of a layer that holds the data of a znode.
+    fn file_with_data(&self, declared: &Declared, path: &ZnodePath) -> Option<String> {
+        let name = place(&declared.mount, path);
+        let is_skipped = declared.skips(declared.mount.path_of(path)?);
+        let names = [
+            Some(file_path::below(&name, NODE_DATA_FILE)),
+            (!is_skipped).then_some(name),
+        ];
+        names
+            .into_iter()
+            .flatten()
+            .find(|name| self.files.contains_key(name))
+    }
+
+    /// Returns whether a layer has files for a znode or for those below it.
+    fn has_files(&self, declared: &Declared, path: &ZnodePath) -> bool {
+        let rest = declared.mount.path_of(path).unwrap_or_default();
+        let mut files = below(&self.files, &place(&declared.mount, path));
+        files.any(|(name, _)| !declared.skips(file_path::below(rest, name).trim_end_matches('/')))
+    }
+}
+
+fn place(mount: &Mount, path: &ZnodePath) -> String {
+    mount.file_of(mount.path_of(path).unwrap_or_default())
+}

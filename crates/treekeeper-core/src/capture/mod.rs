@@ -1,0 +1,163 @@
+//! Turns drift into edits of a working copy, so that its files desire what is live.
+//!
+//! Floor 2. A change is made only where the working copy still says what the deployed commit says, and is kept only
+//! if the edited files evaluate to exactly the intended tree. Nothing here reads or writes a file.
+
+mod editor;
+mod files;
+mod leaves;
+mod properties;
+mod secrets;
+#[cfg(test)]
+mod tests;
+mod text;
+mod tree_files;
+mod working_copy;
+mod yaml;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use editor::{Drifted, Reason};
+pub use secrets::{files_with_secrets, is_secret_file};
+pub use working_copy::WorkingCopy;
+
+use self::editor::Editor;
+use crate::model::{DesiredTree, SharedBytes, ZnodePath};
+use crate::treefile::Diagnostic;
+
+/// How often the changes that failed are tried again: a later change may have made room for them.
+const PASSES_MAX: usize = 4;
+/// How often the edited files are evaluated in search of the changes that spoil them.
+const EVALUATIONS_MAX: usize = 2_000;
+
+/// Edits of a working copy, and the drift that they leave.
+#[derive(Clone, Debug, Default)]
+pub struct Capture {
+    /// The new content of each edited file; `None` deletes it.
+    pub files: BTreeMap<String, Option<SharedBytes>>,
+    /// The files that were edited for each znode; none if the working copy had the change already.
+    pub captured: BTreeMap<ZnodePath, BTreeSet<String>>,
+    pub skipped: BTreeMap<ZnodePath, Reason>,
+    /// The edited files that hold something that plans mask.
+    pub secret_files: BTreeSet<String>,
+}
+
+/// Returns the edits that make a working copy desire the live state of these znodes.
+///
+/// `read_deployed` returns a file of the deployed commit; an empty one if it has none.
+///
+/// # Errors
+/// Everything that is wrong with the working copy before any edit.
+pub fn capture(
+    copy: &WorkingCopy,
+    drift: &[Drifted],
+    read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
+) -> Result<Capture, Vec<Diagnostic>> {
+    let before = copy.evaluate(&copy.files)?;
+    let mut wanted: Vec<&Drifted> = drift.iter().collect();
+    sort(&mut wanted);
+    let mut invalid = BTreeMap::new();
+    // Each round but the last leaves out at least one more znode.
+    loop {
+        let mut search = Search {
+            editor: Editor::new(copy, &before),
+            desired: before.clone(),
+            evaluations: 0,
+            skipped: BTreeMap::new(),
+            read_deployed: &mut *read_deployed,
+        };
+        search.run(wanted.clone());
+        let count = wanted.len();
+        for found in copy
+            .checks
+            .violations(&search.desired, Some(&before), &copy.rules.secret_names)
+        {
+            // A znode that has not drifted breaks a rule by losing its children.
+            let has_drifted = drift.iter().any(|it| it.path == found.path);
+            let is_cause =
+                |it: &mut &Drifted| it.path == found.path || (!has_drifted && it.path.is_within(&found.path));
+            let causes = wanted.extract_if(.., is_cause);
+            invalid.extend(causes.map(|it| (it.path.clone(), Reason::Invalid(found.message.clone()))));
+        }
+        if wanted.len() == count {
+            invalid.append(&mut search.skipped);
+            let files = search.editor.edited_files();
+            return Ok(Capture {
+                secret_files: secrets::of_edited(&search.editor, &files),
+                files,
+                captured: search.editor.captured,
+                skipped: invalid,
+            });
+        }
+    }
+}
+
+/// Orders changes first, then deletions from the leaves up, then new znodes from the root down.
+fn sort(drift: &mut [&Drifted]) {
+    // Items of a list come in the order of their numbers.
+    let name = |name: &str| {
+        let parts = name.split('[').map(|part| (part.find(']'), part.to_owned()));
+        parts.collect::<Vec<_>>()
+    };
+    let rank = |it: &Drifted| (it.deployed.is_none(), it.live.is_none());
+    drift.sort_by_cached_key(|it| (rank(it), it.path.names().map(name).collect::<Vec<_>>()));
+    for run in drift.chunk_by_mut(|one, other| rank(one) == rank(other)) {
+        if run[0].live.is_none() {
+            run.reverse();
+        }
+    }
+}
+
+/// Finds the changes that the files can express.
+struct Search<'a, 'b> {
+    /// With the changes that are proved.
+    editor: Editor<'a>,
+    /// What its files evaluate to.
+    desired: DesiredTree,
+    evaluations: usize,
+    skipped: BTreeMap<ZnodePath, Reason>,
+    read_deployed: &'b mut dyn FnMut(&str) -> SharedBytes,
+}
+
+impl Search<'_, '_> {
+    fn run(&mut self, mut waiting: Vec<&Drifted>) {
+        for _ in 0..PASSES_MAX {
+            self.skipped.clear();
+            self.take(&waiting);
+            if self.skipped.len() == waiting.len() {
+                return;
+            }
+            waiting.retain(|it| self.skipped.contains_key(&it.path));
+        }
+    }
+
+    /// Makes all of these changes if the result is right, and otherwise each half by itself.
+    fn take(&mut self, drift: &[&Drifted]) {
+        let mut editor = self.editor.clone();
+        let mut failed = Vec::new();
+        for one in drift {
+            if let Err(reason) = editor.apply(one, self.read_deployed) {
+                failed.push((one.path.clone(), reason));
+            }
+        }
+        if failed.len() == drift.len() {
+            return self.skipped.extend(failed);
+        }
+        self.evaluations += 1;
+        match editor.proved() {
+            Ok(desired) => {
+                (self.editor, self.desired) = (editor, desired);
+                self.skipped.extend(failed);
+            }
+            Err(reason) if drift.len() == 1 || self.evaluations > EVALUATIONS_MAX => {
+                self.skipped
+                    .extend(drift.iter().map(|it| (it.path.clone(), reason.clone())));
+            }
+            Err(_) => {
+                let (first, second) = drift.split_at(drift.len() / 2);
+                self.take(first);
+                self.take(second);
+            }
+        }
+    }
+}

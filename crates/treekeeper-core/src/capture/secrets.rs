@@ -1,0 +1,109 @@
+//! Which files hold something that plans would mask, and so should not be committed without a look.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::editor::Editor;
+use super::working_copy::{source, values};
+use crate::layer::Rules;
+use crate::model::secret::{has_secrets, secrets_in};
+use crate::model::{Layout, NODE_DATA_FILE, Properties, SharedBytes, ZnodePath, encode, file_path};
+use crate::treefile::{self, FileProperty, FileValues, SourceFile};
+
+/// Returns which of a tree file and the files that its values name hold secrets; its nodes are below `above`.
+pub fn files_with_secrets(
+    file: SourceFile,
+    above: &ZnodePath,
+    values: &FileValues,
+    rules: &Rules,
+) -> BTreeSet<String> {
+    let limits = treefile::ParseLimits {
+        // An export may be larger than a sync takes.
+        file_bytes: usize::MAX,
+        znodes: usize::MAX,
+        ..rules.parse_limits.clone()
+    };
+    let (tree, _) = treefile::parse_with(Arc::new(file), &limits, values);
+    let source = &tree.source;
+    let file_of = |property: &FileProperty| {
+        let line = source.bytes[property.at as usize..]
+            .split(|byte| *byte == b'\n')
+            .next();
+        let named = treefile::named_in(&String::from_utf8_lossy(line.unwrap_or_default()));
+        named.map_or_else(
+            || source.name.clone(),
+            |it| file_path::below(treefile::directory_of(&source.name), &it),
+        )
+    };
+    let mut found = BTreeSet::new();
+    let mut waiting = vec![(0, above.clone())];
+    while let Some((node, path)) = waiting.pop() {
+        let node = &tree.nodes[node];
+        let mut by_file: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for it in &node.properties {
+            by_file
+                .entry(file_of(it))
+                .or_default()
+                .push((it.key.clone(), it.value.clone()));
+        }
+        by_file.retain(|_, entries| {
+            let data = encode(&Properties::from_entries(std::mem::take(entries))).unwrap_or_default();
+            has_secrets(&path, &data, &rules.secret_names)
+        });
+        found.extend(by_file.into_keys());
+        let child = |child: usize| {
+            (
+                child,
+                tree.nodes[child]
+                    .parts()
+                    .fold(path.clone(), |path, it| path.join(it)),
+            )
+        };
+        waiting.extend(node.children.iter().map(|it| child(*it as usize)));
+    }
+    found
+}
+
+/// Returns whether a file of a mount with layout `files` at `at` holds secrets; these names look secret, too.
+pub fn is_secret_file(at: &ZnodePath, file: &str, data: &[u8], names: &[String]) -> bool {
+    let parts = file.split('/').filter(|it| !matches!(*it, "" | NODE_DATA_FILE));
+    has_secrets(&parts.fold(at.clone(), |path, it| path.join(it)), data, names)
+}
+
+/// Returns those of the edited files that hold secrets, whether the edit added them or not.
+pub(super) fn of_edited(
+    editor: &Editor<'_>,
+    edited: &BTreeMap<String, Option<SharedBytes>>,
+) -> BTreeSet<String> {
+    let (copy, names) = (editor.copy, &editor.copy.rules.secret_names);
+    let mut found = BTreeSet::new();
+    for name in &copy.tree_files {
+        let file = source(&editor.files, name);
+        if edited.contains_key(name)
+            || treefile::named_files(&file)
+                .iter()
+                .any(|it| edited.contains_key(it))
+        {
+            let values = values(&editor.files, std::slice::from_ref(&file));
+            found.extend(files_with_secrets(file, &ZnodePath::root(), &values, &copy.rules));
+        }
+    }
+    for declared in &copy.mounts {
+        let mount = &declared.mount;
+        for (name, data) in super::working_copy::below(edited, &mount.from) {
+            let Some(data) = data else { continue };
+            let is_secret = match mount.layout {
+                Layout::Files => is_secret_file(&mount.at, name, data, names),
+                // The text also has the documents of other profiles.
+                Layout::Leaves => {
+                    let znodes = copy.znodes_of(&[declared], &editor.files).unwrap_or_default();
+                    znodes.iter().any(|(path, data)| has_secrets(path, data, names))
+                        || !secrets_in(&String::from_utf8_lossy(data), names).is_empty()
+                }
+            };
+            found.extend(is_secret.then(|| mount.file_of(name)));
+        }
+    }
+    found.retain(|name| edited.contains_key(name));
+    found
+}

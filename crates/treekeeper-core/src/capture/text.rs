@@ -1,0 +1,102 @@
+//! A file as text for editing, and the way back to its bytes.
+//!
+//! Edits see LF line ends and no byte order mark; lines that they don't change keep their bytes.
+
+use std::ops::Range;
+
+use crate::document::{BYTE_ORDER_MARK, latin1};
+
+/// A text file.
+pub(super) struct TextFile<'a> {
+    /// Every line ends in LF.
+    pub text: String,
+    pub is_latin1: bool,
+    mark: &'a [u8],
+    /// Each line's content and end, as the file has them.
+    lines: Vec<(&'a [u8], &'a [u8])>,
+}
+
+impl<'a> TextFile<'a> {
+    /// Decodes a file as UTF-8, or else as Latin-1.
+    pub fn new(bytes: &'a [u8]) -> TextFile<'a> {
+        let content = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
+        let mut lines = Vec::new();
+        let mut rest = content;
+        while !rest.is_empty() {
+            let (line, after) = rest.split_at(memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len()));
+            let (end, after) = after.split_at(if after.starts_with(b"\r\n") {
+                2
+            } else {
+                after.len().min(1)
+            });
+            lines.push((line, end));
+            rest = after;
+        }
+        let plain: Vec<u8> = lines
+            .iter()
+            .flat_map(|(line, _)| line.iter().chain(b"\n"))
+            .copied()
+            .collect();
+        let text = String::from_utf8(plain);
+        TextFile {
+            is_latin1: text.is_err(),
+            text: text.unwrap_or_else(|error| latin1(error.as_bytes())),
+            mark: &bytes[..bytes.len() - content.len()],
+            lines,
+        }
+    }
+
+    /// Returns the bytes of the file with this text, which is its own with one part changed.
+    pub fn with(&self, edited: &str) -> Vec<u8> {
+        let (old, new): (Vec<&str>, Vec<&str>) = (self.text.lines().collect(), edited.lines().collect());
+        let before = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
+        let after = old[before..].iter().rev().zip(new[before..].iter().rev());
+        let after = after.take_while(|(old, new)| old == new).count();
+        let near = self
+            .lines
+            .iter()
+            .take(before + 1)
+            .rfind(|(_, end)| !end.is_empty());
+        let usual = near.map_or(&b"\n"[..], |(_, end)| end);
+        let changed: Vec<Vec<u8>> = new[before..new.len() - after]
+            .iter()
+            .map(|it| self.encoded(it))
+            .collect();
+        let lines = self.lines[..before].iter().copied();
+        let lines = lines.chain(changed.iter().map(|line| (&line[..], usual)));
+        let mut lines = lines
+            .chain(self.lines[old.len() - after..].iter().copied())
+            .peekable();
+        let is_open = self.lines.last().is_some_and(|(_, end)| end.is_empty());
+        let mut bytes = self.mark.to_vec();
+        while let Some((line, end)) = lines.next() {
+            bytes.extend_from_slice(line);
+            if !is_open || lines.peek().is_some() {
+                bytes.extend_from_slice(if end.is_empty() { usual } else { end });
+            }
+        }
+        bytes
+    }
+
+    fn encoded(&self, line: &str) -> Vec<u8> {
+        match self.is_latin1 {
+            true => line.chars().map(|it| u8::try_from(it).unwrap_or(b'?')).collect(),
+            false => line.as_bytes().to_vec(),
+        }
+    }
+}
+
+/// Returns a text with a part replaced.
+pub(super) fn spliced(text: &str, part: Range<usize>, with: &str) -> String {
+    [&text[..part.start], with, &text[part.end.max(part.start)..]].concat()
+}
+
+/// Returns where the line of a place begins.
+pub(super) fn line_start(text: &str, at: usize) -> usize {
+    text[..at].rfind('\n').map_or(0, |end| end + 1)
+}
+
+/// Returns where the line after that of a place begins.
+pub(super) fn next_line(text: &str, at: usize) -> usize {
+    text[at..].find('\n').map_or(text.len(), |length| at + length + 1)
+}

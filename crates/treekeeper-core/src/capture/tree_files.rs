@@ -1,0 +1,243 @@
+//! Captures znodes of tree files, property by property.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::editor::{Editor, ReadDeployed, Reason, alone, is_same};
+use super::text::TextFile;
+use crate::layer::{NodeOrigins, Origin, origins};
+use crate::model::{NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path};
+use crate::treefile::{self, FileValues, PrintOptions, SourceFile, edit};
+
+/// The property whose value, if it is the only one, is the data of its znode.
+const TEXT: &str = "string_value";
+
+/// A property with the statement that defines it.
+struct Spelled {
+    key: Text,
+    value: Value,
+    statement: String,
+}
+
+impl Editor<'_> {
+    /// Edits the properties in which the live data differ from the deployed ones, and returns the resulting data.
+    pub(super) fn change_in_tree_files(
+        &mut self,
+        path: &ZnodePath,
+        [ours, deployed, live]: [&SharedBytes; 3],
+        read_deployed: &mut ReadDeployed<'_>,
+    ) -> Result<SharedBytes, Reason> {
+        let found = self.origins(path).ok_or(Reason::Conflict)?;
+        let mut spelled = self.spelled(path, live)?;
+        let text = found
+            .properties
+            .first()
+            .filter(|it| it.key == TEXT && found.properties.len() == 1);
+        let is_text = matches!(spelled.as_slice(), [only] if only.key == TEXT);
+        let (keys, result): (BTreeSet<Text>, _) = if text.is_some() || is_text {
+            if !is_same(Some(ours), Some(deployed), false) {
+                return Err(Reason::Conflict);
+            }
+            // JSON that the files hold as a text or in a file stays there, with its layout.
+            let is_json = matches!(decode(ours), NodeData::Properties(it) if !it.is_empty());
+            if text.is_some_and(|text| is_json || file_of_value(&text.origin).is_some()) {
+                spelled = vec![spell(TEXT.into(), Value::Bytes(live.to_vec().into()))];
+            }
+            let old = found.properties.iter().map(|it| &it.key);
+            (
+                old.chain(spelled.iter().map(|it| &it.key)).cloned().collect(),
+                live.clone(),
+            )
+        } else {
+            merged([ours, deployed, live].map(|data| decode(data).into_properties()))?
+        };
+        for key in keys {
+            match spelled.iter().find(|it| it.key == key) {
+                Some(property) => self.set_property(path, property)?,
+                None => self.remove_property(path, &key, read_deployed)?,
+            }
+        }
+        Ok(result)
+    }
+
+    /// Adds a znode to the last file that writes its parent.
+    pub(super) fn add_to_tree_files(&mut self, path: &ZnodePath, data: &SharedBytes) -> Result<(), Reason> {
+        let exported = self.exported(path, data)?;
+        let parent = path
+            .parent()
+            .and_then(|parent| self.origins(&parent)?.nodes.pop());
+        let parent = parent.ok_or_else(|| Reason::because("no tree file defines its parent"))?;
+        self.edit_at(&parent, |text, at| edit::add_node(text, at, &exported));
+        Ok(())
+    }
+
+    /// Removes a znode without children from every file that writes it.
+    pub(super) fn delete_in_tree_files(
+        &mut self,
+        path: &ZnodePath,
+        read_deployed: &mut ReadDeployed<'_>,
+    ) -> Result<(), Reason> {
+        let found = self
+            .origins(path)
+            .ok_or_else(|| Reason::because("it only leads to a mount"))?;
+        // The last first, so that the places of the others stay.
+        for (number, node) in found.nodes.iter().rev().enumerate() {
+            self.edit_at(node, edit::remove_node);
+            if number > 0 {
+                self.check_hidden(read_deployed)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn set_property(
+        &mut self,
+        path: &ZnodePath,
+        Spelled {
+            key,
+            value,
+            statement,
+        }: &Spelled,
+    ) -> Result<(), Reason> {
+        let found = self.origins(path).ok_or(Reason::Conflict)?;
+        let Some(old) = found.properties.iter().find(|it| it.key == *key) else {
+            let node = found.nodes.last().ok_or(Reason::Conflict)?;
+            self.edit_at(node, |text, at| edit::add_property(text, at, statement));
+            return Ok(());
+        };
+        match (file_of_value(&old.origin), value) {
+            (Some(file), Value::String(text)) => self.write(&file, Some(text.as_bytes().into())),
+            (Some(file), Value::Bytes(bytes)) => self.write(&file, Some(bytes.clone().into())),
+            _ => self.edit_at(&old.origin, |text, at| {
+                edit::set_property(text, at, value, statement)
+            }),
+        }
+        Ok(())
+    }
+
+    /// Removes a property, and the definitions that it hides.
+    fn remove_property(
+        &mut self,
+        path: &ZnodePath,
+        key: &Text,
+        read_deployed: &mut ReadDeployed<'_>,
+    ) -> Result<(), Reason> {
+        for number in 0..self.copy.tree_files.len() {
+            let found = self.origins(path).ok_or(Reason::Conflict)?;
+            let Some(property) = found.properties.iter().find(|it| it.key == *key) else {
+                break;
+            };
+            self.edit_at(&property.origin, edit::remove_property);
+            if number > 0 {
+                self.check_hidden(read_deployed)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn edit_at(&mut self, origin: &Origin, edit: impl FnOnce(&str, usize) -> String) {
+        let name = &origin.source.name;
+        let bytes = self.files.get(name).cloned().unwrap_or_default();
+        let file = TextFile::new(&bytes);
+        self.write(
+            name,
+            Some(file.with(&edit(&file.text, origin.span().start)).into()),
+        );
+    }
+
+    /// Returns where the files write a znode now; places are those in a [`TextFile`].
+    fn origins(&mut self, path: &ZnodePath) -> Option<NodeOrigins> {
+        let stale = std::mem::take(&mut self.stale);
+        for (place, name) in self.copy.tree_files.iter().enumerate() {
+            if place < self.trees.len() && !stale.contains(name) {
+                continue;
+            }
+            let tree = self.parsed(name, TextFile::new(self.files.get(name)?).text);
+            match self.trees.get_mut(place) {
+                Some(old) => *old = tree,
+                None => self.trees.push(tree),
+            }
+        }
+        origins(&self.trees, &self.copy.rules, path)
+    }
+
+    fn parsed(&self, name: &str, text: String) -> treefile::FileTree {
+        let (name, bytes) = (name.to_owned(), text.into_bytes());
+        treefile::parse_with(
+            Arc::new(SourceFile { name, bytes }),
+            &self.copy.rules.parse_limits,
+            &FileValues::Names,
+        )
+        .0
+    }
+
+    /// Returns a znode alone as a tree file.
+    fn exported(&self, path: &ZnodePath, data: &SharedBytes) -> Result<String, Reason> {
+        let (tree, id) = alone(path, data);
+        let mut exported =
+            treefile::export(&tree, id, &PrintOptions::default(), &self.copy.rules.parse_limits);
+        match exported.left_out.pop() {
+            Some(left_out) => Err(Reason::Inexpressible(left_out.reason)),
+            None => Ok(exported.text),
+        }
+    }
+
+    /// Returns the properties that stand for data, as an export writes them.
+    fn spelled(&self, path: &ZnodePath, data: &SharedBytes) -> Result<Vec<Spelled>, Reason> {
+        let text = self.exported(path, data)?;
+        let node = self.parsed("export.zk", text.clone()).nodes.pop();
+        let properties = node.map(|node| node.properties).unwrap_or_default().into_iter();
+        let spelled = properties.map(|it| match edit::is_node(&text, it.at as usize) {
+            true => spell(it.key, it.value),
+            false => Spelled {
+                statement: edit::statement_at(&text, it.at as usize).to_owned(),
+                key: it.key,
+                value: it.value,
+            },
+        });
+        Ok(spelled.collect())
+    }
+}
+
+/// Returns the keys that drift has changed and the working copy hasn't, and the data with both kinds of changes.
+fn merged([ours, deployed, live]: [Properties; 3]) -> Result<(BTreeSet<Text>, SharedBytes), Reason> {
+    let map = |properties: Properties| -> std::collections::BTreeMap<Text, Value> {
+        properties.into_entries().into_iter().collect()
+    };
+    let (mut ours, deployed, live) = (map(ours), map(deployed), map(live));
+    let mut keys = BTreeSet::new();
+    for key in deployed.keys().chain(live.keys()) {
+        if live.get(key) == deployed.get(key) || live.get(key) == ours.get(key) {
+            continue;
+        }
+        if ours.get(key) != deployed.get(key) {
+            return Err(Reason::Conflict);
+        }
+        keys.insert(key.clone());
+        match live.get(key) {
+            Some(value) => ours.insert(key.clone(), value.clone()),
+            None => ours.remove(key),
+        };
+    }
+    let data = encode(&Properties::from_entries(ours.into_iter().collect())).map_err(|_| Reason::Conflict)?;
+    Ok((keys, data.into()))
+}
+
+/// Spells a property whose key needs no quotes.
+fn spell(key: Text, value: Value) -> Spelled {
+    let statement = format!("{} = {}", key.to_str_lossy(), edit::expression(&value));
+    Spelled {
+        key,
+        value,
+        statement,
+    }
+}
+
+/// Returns the file that is the value of a property, if its line names one.
+fn file_of_value(origin: &Origin) -> Option<String> {
+    let path = treefile::named_in(std::str::from_utf8(&origin.source.bytes[origin.span()]).ok()?)?;
+    Some(file_path::below(
+        treefile::directory_of(&origin.source.name),
+        &path,
+    ))
+}

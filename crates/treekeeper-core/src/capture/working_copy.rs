@@ -1,0 +1,117 @@
+//! The files of a working copy in memory, and the tree that they desire.
+
+use std::collections::BTreeMap;
+
+use crate::layer::validation::Checks;
+use crate::layer::{self, Declared, Kind, Listed, MountedFile, Rules};
+use crate::model::{DesiredTree, SharedBytes, ZnodePath};
+use crate::treefile::{Diagnostic, FileValues, SourceFile, named_files};
+
+/// The bytes of files by name.
+pub(super) type Files = BTreeMap<String, SharedBytes>;
+/// The data of znodes by path.
+pub(super) type Znodes = BTreeMap<ZnodePath, SharedBytes>;
+
+/// Everything of a clone that a sync would read; files are named as a mount's `from` is.
+#[derive(Clone, Debug, Default)]
+pub struct WorkingCopy {
+    /// Tree files, the files that their values name, and mounted files.
+    pub files: BTreeMap<String, SharedBytes>,
+    /// What else is below the mounts: ignored files, and anything but regular files.
+    pub others: BTreeMap<String, Kind>,
+    /// The names of the tree files.
+    pub tree_files: Vec<String>,
+    /// The lowest layer first.
+    pub mounts: Vec<Declared>,
+    pub rules: Rules,
+    pub checks: Checks,
+}
+
+impl WorkingCopy {
+    /// Returns the tree that it desires with these files in place of its own.
+    pub(super) fn evaluate(&self, files: &Files) -> Result<DesiredTree, Vec<Diagnostic>> {
+        let sources: Vec<SourceFile> = self.tree_files.iter().map(|name| source(files, name)).collect();
+        let rules = Rules {
+            files: values(files, &sources),
+            ..self.rules.clone()
+        };
+        self.mount(
+            layer::evaluate(sources, &rules)?.desired,
+            self.mounts.iter(),
+            files,
+        )
+    }
+
+    /// Returns the znodes of some mounts alone, with their ancestors.
+    pub(super) fn znodes_of(&self, mounts: &[&Declared], files: &Files) -> Option<Znodes> {
+        let nothing = layer::evaluate(Vec::new(), &self.rules).ok()?.desired;
+        let desired = self.mount(nothing, mounts.iter().copied(), files).ok()?;
+        Some(znodes(&desired))
+    }
+
+    fn mount<'a>(
+        &self,
+        desired: DesiredTree,
+        mounts: impl Iterator<Item = &'a Declared>,
+        files: &Files,
+    ) -> Result<DesiredTree, Vec<Diagnostic>> {
+        let limits = &self.rules.layer_limits;
+        let with_files = |declared: &Declared| {
+            let from = &declared.mount.from;
+            let regular = below(files, from).map(|(path, data)| (path, Kind::File, data.clone()));
+            let others = below(&self.others, from).map(|(path, kind)| (path, *kind, SharedBytes::default()));
+            let all: Vec<_> = regular.chain(others).collect();
+            let listed = all.iter().map(|(path, kind, data)| Listed {
+                path: path.as_bytes(),
+                kind: *kind,
+                bytes: data.len() as u64,
+            });
+            let chosen = layer::select(declared, &listed.collect::<Vec<_>>(), limits)?;
+            let file = |place: usize| MountedFile {
+                path: all[place].0.to_owned(),
+                data: all[place].2.clone(),
+            };
+            Ok((declared.clone(), chosen.into_iter().map(file).collect()))
+        };
+        let mounts = mounts.map(with_files).collect::<Result<_, Vec<Diagnostic>>>()?;
+        layer::mount(desired, mounts, limits)
+    }
+}
+
+/// Returns what is at a path or below it, named from there on.
+pub(super) fn below<'a, T>(
+    files: &'a BTreeMap<String, T>,
+    path: &str,
+) -> impl Iterator<Item = (&'a str, &'a T)> + use<'a, T> {
+    let prefix = if path == "." {
+        String::new()
+    } else {
+        format!("{path}/")
+    };
+    let inside = files.range(prefix.clone()..);
+    let inside = inside.map_while(move |(name, file)| Some((name.strip_prefix(&prefix)?, file)));
+    files.get(path).map(|file| ("", file)).into_iter().chain(inside)
+}
+
+/// Returns a file; an empty one if it is not there.
+pub(super) fn source(files: &Files, name: &str) -> SourceFile {
+    SourceFile {
+        name: name.to_owned(),
+        bytes: files.get(name).map(|bytes| bytes.to_vec()).unwrap_or_default(),
+    }
+}
+
+/// Returns the files that values of these tree files name.
+pub(super) fn values(files: &Files, tree_files: &[SourceFile]) -> FileValues {
+    let named = tree_files.iter().flat_map(named_files);
+    let read = named.filter_map(|name| Some((name.clone(), Ok(files.get(&name)?.clone()))));
+    FileValues::Read(read.collect())
+}
+
+/// Returns the znodes of a tree.
+pub(super) fn znodes(desired: &DesiredTree) -> Znodes {
+    let tree = &desired.tree;
+    let ids = tree.walk().filter(|id| *id != tree.root());
+    ids.map(|id| (tree.path(id), tree.content(id).data.clone()))
+        .collect()
+}

@@ -1,0 +1,201 @@
+//! Documents of other programs (JSON, XML, YAML, properties): whether they parse, and where their parts are.
+//!
+//! Floor 0. Knows nothing of znodes, mounts or rules.
+
+pub mod outline;
+pub mod properties;
+mod xml;
+mod yaml;
+
+use std::borrow::Cow;
+use std::fmt;
+use std::ops::Range;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+/// The byte order mark in UTF-8.
+pub const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// The syntax of a document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Format {
+    Json,
+    Xml,
+    /// The content of an element: any number of elements, and text.
+    XmlFragment,
+    Yaml,
+    Properties,
+}
+
+/// The first syntax error of a document.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SyntaxError {
+    /// A byte offset in the text.
+    pub at: usize,
+    /// Parts of the document occur in it only between single quotes.
+    pub message: String,
+}
+
+/// A document as text.
+#[derive(Debug)]
+pub struct Document<'a> {
+    pub format: Format,
+    /// Decoded, and without a byte order mark.
+    pub text: Cow<'a, str>,
+    /// The offset of the first byte that could not be decoded.
+    undecodable: Option<usize>,
+}
+
+impl Format {
+    /// Returns the format that the extension of a name promises.
+    pub fn of_name(name: &str) -> Option<Format> {
+        let (_, extension) = name.rsplit_once('.')?;
+        let known = [
+            ("json", Format::Json),
+            ("xml", Format::Xml),
+            ("yaml", Format::Yaml),
+            ("yml", Format::Yaml),
+        ];
+        let found = known.iter().find(|(it, _)| it.eq_ignore_ascii_case(extension));
+        found.map(|(_, format)| *format)
+    }
+
+    /// Returns whether its documents are data that a JSON Schema can describe.
+    pub fn has_values(self) -> bool {
+        !matches!(self, Format::Xml | Format::XmlFragment)
+    }
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Format::Json => "valid JSON",
+            Format::Xml => "well-formed XML",
+            Format::XmlFragment => "a well-formed XML fragment",
+            Format::Yaml => "valid YAML",
+            Format::Properties => "a valid properties file",
+        })
+    }
+}
+
+impl SyntaxError {
+    fn new(at: usize, message: impl Into<String>) -> SyntaxError {
+        let message = message.into();
+        SyntaxError { at, message }
+    }
+}
+
+impl<'a> Document<'a> {
+    /// Decodes bytes: as UTF-8, or as the format allows otherwise.
+    pub fn new(bytes: &'a [u8], format: Format) -> Document<'a> {
+        let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
+        let (text, undecodable) = match std::str::from_utf8(bytes) {
+            Ok(text) => (text.into(), None),
+            Err(error) => match in_other_encoding(bytes, format) {
+                Some(text) => (text.into(), None),
+                None => (String::from_utf8_lossy(bytes), Some(error.valid_up_to())),
+            },
+        };
+        Document {
+            format,
+            text,
+            undecodable,
+        }
+    }
+
+    /// Checks the syntax.
+    ///
+    /// # Errors
+    /// The first syntax error.
+    pub fn check(&self) -> Result<(), SyntaxError> {
+        let text = self.decoded()?;
+        match self.format {
+            Format::Json => json::<IgnoredAny>(text).map(drop),
+            Format::Xml => xml::check(text),
+            Format::XmlFragment => xml::check_fragment(text),
+            Format::Yaml => outline::of_yaml(text)?.iter().try_for_each(yaml::check_keys),
+            Format::Properties => properties::entries(text).map(drop),
+        }
+    }
+
+    /// Returns the data: a value for each document of YAML, an object of strings for properties, nothing for XML.
+    ///
+    /// # Errors
+    /// The first syntax error.
+    pub fn values(&self) -> Result<Vec<Value>, SyntaxError> {
+        self.check()?;
+        match self.format {
+            Format::Json => Ok(vec![json(&self.text)?]),
+            Format::Xml | Format::XmlFragment => Ok(Vec::new()),
+            Format::Yaml => yaml::values(&outline::of_yaml(&self.text)?),
+            Format::Properties => {
+                let entries = properties::entries(&self.text)?.into_iter();
+                Ok(vec![entries.map(|it| (it.key, it.value)).collect()])
+            }
+        }
+    }
+
+    /// Returns where a part of one of the [`Document::values`] is written, or else its nearest ancestor.
+    pub fn span_of(&self, value: usize, pointer: &[String]) -> Range<usize> {
+        let found = match self.format {
+            Format::Json => outline::of_json(&self.text).map(|node| node.span_of(pointer)),
+            Format::Yaml => {
+                let nodes = outline::of_yaml(&self.text).unwrap_or_default();
+                let node = yaml::with_content(&nodes).nth(value);
+                node.map(|node| node.span_of(pointer))
+            }
+            Format::Properties => {
+                let entries = properties::entries(&self.text).unwrap_or_default();
+                let entry = entries.into_iter().rfind(|it| pointer.first() == Some(&it.key));
+                entry.map(|it| it.start..it.key_end)
+            }
+            Format::Xml | Format::XmlFragment => None,
+        };
+        found.unwrap_or(0..0)
+    }
+
+    fn decoded(&self) -> Result<&str, SyntaxError> {
+        match self.undecodable {
+            Some(at) => Err(SyntaxError::new(at, "it is not UTF-8")),
+            None => Ok(&self.text),
+        }
+    }
+}
+
+/// Returns bytes as ISO 8859-1.
+pub fn latin1(bytes: &[u8]) -> String {
+    bytes.iter().copied().map(char::from).collect()
+}
+
+fn in_other_encoding(bytes: &[u8], format: Format) -> Option<String> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, odd) = rest.as_chunks::<2>();
+        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
+        text.ok().filter(|_| odd.is_empty())
+    };
+    match (format, bytes) {
+        (Format::Xml | Format::Yaml, [0xff, 0xfe, rest @ ..]) => utf16(rest, u16::from_le_bytes),
+        (Format::Xml | Format::Yaml, [0xfe, 0xff, rest @ ..]) => utf16(rest, u16::from_be_bytes),
+        // Markup is ASCII in these encodings, so Latin-1 shows whether it is well-formed.
+        (Format::Xml, _) => Some(latin1(bytes)).filter(|text| xml::declares_other_encoding(text)),
+        (Format::Properties, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => None,
+        (Format::Properties, _) => Some(latin1(bytes)),
+        _ => None,
+    }
+}
+
+fn json<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, SyntaxError> {
+    serde_json::from_str(text).map_err(|error| {
+        let lines = text.split_inclusive('\n').take(error.line().saturating_sub(1));
+        let at = match error.is_eof() {
+            true => text.trim_end().len(),
+            false => (lines.map(str::len).sum::<usize>() + error.column()).saturating_sub(1),
+        };
+        let message = error.to_string();
+        let message = message.split(" at line ").next().unwrap_or_default();
+        SyntaxError::new(at, message.replace("EOF", "the text ends"))
+    })
+}

@@ -1,0 +1,110 @@
+//! The entries of a Java properties file, with their places in the text.
+
+use super::SyntaxError;
+
+const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+
+/// A key and its value, without escapes; places are byte offsets.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Entry {
+    pub key: String,
+    pub value: String,
+    pub start: usize,
+    pub key_end: usize,
+    pub value_start: usize,
+    /// Before the line end of its last line.
+    pub end: usize,
+}
+
+/// Returns the entries in the order of the text.
+///
+/// # Errors
+/// A malformed `\u` escape: `java.util.Properties` accepts everything else.
+pub fn entries(text: &str) -> Result<Vec<Entry>, SyntaxError> {
+    let mut found = Vec::new();
+    let mut rest = text;
+    let place = |rest: &str| text.len() - rest.len();
+    loop {
+        rest = rest.trim_start_matches(|it| BLANKS.contains(&it) || is_line_end(it));
+        if rest.is_empty() {
+            return Ok(found);
+        }
+        if rest.starts_with(['#', '!']) {
+            rest = rest.trim_start_matches(|it| !is_line_end(it));
+            continue;
+        }
+        let malformed =
+            |rest| SyntaxError::new(place(rest), "\\u must be followed by four hexadecimal digits");
+        let start = place(rest);
+        let key = take(&mut rest, |it| BLANKS.contains(&it) || matches!(it, '=' | ':')).map_err(malformed)?;
+        let key_end = place(rest);
+        rest = skip_blanks(rest);
+        rest = skip_blanks(rest.strip_prefix(['=', ':']).unwrap_or(rest));
+        let value_start = place(rest);
+        let value = take(&mut rest, |_| false).map_err(malformed)?;
+        found.push(Entry {
+            key,
+            value,
+            start,
+            key_end,
+            value_start,
+            end: place(rest),
+        });
+    }
+}
+
+fn is_line_end(character: char) -> bool {
+    matches!(character, '\n' | '\r')
+}
+
+/// Returns the text after a backslash that continues the line, if it begins with one.
+fn continued(text: &str) -> Option<&str> {
+    let rest = text.strip_prefix('\\')?;
+    let rest = rest.strip_prefix("\r\n").or(rest.strip_prefix(is_line_end))?;
+    Some(rest.trim_start_matches(BLANKS))
+}
+
+fn skip_blanks(text: &str) -> &str {
+    let mut rest = text.trim_start_matches(BLANKS);
+    while let Some(next) = continued(rest) {
+        rest = next;
+    }
+    rest
+}
+
+/// Takes and unescapes text up to the end of the logical line or a character that `ends` it; an error is the rest.
+fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<String, &'a str> {
+    let next = |rest: &mut &str| {
+        while let Some(after) = continued(rest) {
+            *rest = after;
+        }
+        rest.chars().next()
+    };
+    let mut units: Vec<u16> = Vec::new();
+    while let Some(character) = next(rest).filter(|it| !is_line_end(*it) && !ends(*it)) {
+        let (escape, mut after) = (*rest, rest.chars());
+        after.next();
+        let escaped = (character == '\\').then(|| after.next());
+        *rest = after.as_str();
+        let character = match escaped {
+            None => character,
+            Some(None) => break,
+            Some(Some('u')) => {
+                let mut unit = 0;
+                for _ in 0..4 {
+                    let digit = next(rest).and_then(|it| it.to_digit(16)).ok_or(escape)?;
+                    (unit, *rest) = (unit * 16 + digit as u16, &rest[1..]);
+                }
+                units.push(unit);
+                continue;
+            }
+            Some(Some('n')) => '\n',
+            Some(Some('r')) => '\r',
+            Some(Some('t')) => '\t',
+            Some(Some('f')) => '\u{c}',
+            Some(Some(other)) => other,
+        };
+        units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
+    }
+    Ok(String::from_utf16_lossy(&units))
+}

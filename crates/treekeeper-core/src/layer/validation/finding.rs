@@ -1,0 +1,235 @@
+//! What is wrong with the data of one znode, with its secrets masked.
+//!
+//! Which file the data come from is found in `sources`.
+
+use std::ops::Range;
+
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{ValidationError, Validator};
+use serde_json::Value;
+
+use super::Rule;
+use crate::code::Code;
+use crate::document::outline::{self, Node};
+use crate::document::{Document, SyntaxError};
+use crate::model::secret::{MASK, apart, is_secret_place, looks_secret, masked_data, secrets_in};
+use crate::model::{SharedBytes, ZnodePath, printable};
+use crate::treefile::Label;
+
+/// The most violations of a schema that are reported for one znode.
+const VIOLATIONS_MAX: usize = 10;
+/// Characters of a library's message: it may quote a long part of a schema.
+const DETAIL_MAX: usize = 300;
+
+/// A syntax error in the data of a znode, or a violation of a schema.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    pub path: ZnodePath,
+    /// Safe to print.
+    pub message: String,
+    pub(super) code: Code,
+    pub(super) data: SharedBytes,
+    /// The data as text, with secrets masked and the same number of lines.
+    pub(super) shown: String,
+    /// The place in `shown`.
+    pub(super) span: Range<usize>,
+    /// The top-level key that it is about.
+    pub(super) key: Option<String>,
+    pub(super) rule: Option<Label>,
+}
+
+/// Returns what a rule finds in the data of a znode.
+pub(super) fn of_rule(
+    path: &ZnodePath,
+    data: &SharedBytes,
+    rule: &Rule,
+    validator: Option<&Validator>,
+    secrets: &[String],
+) -> Vec<Finding> {
+    let document = Document::new(data, rule.format);
+    let values = match validator {
+        Some(_) => document.values(),
+        None => document.check().map(|()| Vec::new()),
+    };
+    let values = match values {
+        Ok(values) => values,
+        Err(error) => {
+            return vec![Finding {
+                rule: Some(rule.declared.clone()),
+                ..Finding::of_syntax(Code::BAD_CONTENT, path, data, &document, error, secrets)
+            }];
+        }
+    };
+    let errors = values.iter().enumerate().flat_map(|(place, value)| {
+        let errors = validator.into_iter().flat_map(|it| it.iter_errors(value));
+        errors.map(move |error| (place, error))
+    });
+    let finding = |(place, error): (usize, ValidationError<'_>)| {
+        let mut pointer = pointer_of(&error);
+        let is_secret = is_secret_place(path, secrets) || pointer.iter().any(|it| looks_secret(it, secrets));
+        let message = violation(path, &error, is_secret);
+        if let ValidationErrorKind::AdditionalProperties { unexpected }
+        | ValidationErrorKind::UnevaluatedProperties { unexpected } = error.kind()
+        {
+            pointer.extend(unexpected.first().cloned());
+        }
+        let hidden = secret_spans(path, &document, secrets);
+        let (shown, span) = masked(&document.text, &hidden, &document.span_of(place, &pointer));
+        Finding {
+            path: path.clone(),
+            message,
+            code: Code::SCHEMA_VIOLATION,
+            data: data.clone(),
+            shown,
+            span,
+            key: pointer.into_iter().next(),
+            rule: rule.schema.as_ref().map(|(_, named)| named.clone()),
+        }
+    };
+    errors.take(VIOLATIONS_MAX).map(finding).collect()
+}
+
+impl Finding {
+    pub(super) fn of_syntax(
+        code: Code,
+        path: &ZnodePath,
+        data: &SharedBytes,
+        document: &Document<'_>,
+        error: SyntaxError,
+        secrets: &[String],
+    ) -> Finding {
+        let hidden = secret_spans(path, document, secrets);
+        let (shown, span) = masked(&document.text, &hidden, &(error.at..error.at));
+        // A parser may quote a part of a secret as the name of a tag or an entity.
+        let is_near_secret = shown
+            .split('\n')
+            .nth(line_of(&shown, span.start) - 1)
+            .is_some_and(|it| it.contains(MASK));
+        let parts = error.message.split('\'').enumerate();
+        let parts = parts.map(|(place, part)| {
+            if is_near_secret && place % 2 == 1 {
+                MASK
+            } else {
+                part
+            }
+        });
+        let detail = parts.collect::<Vec<_>>().join("'");
+        Finding {
+            path: path.clone(),
+            message: printed(format!("{} is not {}", path.as_str(), document.format), &detail),
+            code,
+            data: data.clone(),
+            shown,
+            span,
+            key: None,
+            rule: None,
+        }
+    }
+
+    /// Returns the line of the data, from 1.
+    pub(super) fn line(&self) -> usize {
+        line_of(&self.shown, self.span.start)
+    }
+
+    pub(super) fn in_one_line(&self) -> String {
+        format!("{} (line {}) [{}]", self.message, self.line(), self.code)
+    }
+
+    pub(super) fn order(&self) -> (&ZnodePath, usize, &str) {
+        (&self.path, self.span.start, &self.message)
+    }
+}
+
+/// Returns the keys and indexes that lead to the value that an error is about.
+pub(super) fn pointer_of(error: &ValidationError<'_>) -> Vec<String> {
+    let names = error.instance_path().as_str().split('/').skip(1);
+    names
+        .map(|name| name.replace("~1", "/").replace("~0", "~"))
+        .collect()
+}
+
+/// Returns a message that is safe to print, with a library's words cut to a bearable length.
+pub(super) fn printed(subject: String, detail: &str) -> String {
+    let cut: String = detail.chars().take(DETAIL_MAX).collect();
+    let rest = if cut.len() < detail.len() { "..." } else { "" };
+    printable(&format!("{subject}: {cut}{rest}")).into_owned()
+}
+
+/// Words a violation without the value; of a secret also without what the schema expects it to be.
+fn violation(path: &ZnodePath, error: &ValidationError<'_>, is_secret: bool) -> String {
+    let subject = match error.instance_path().as_str() {
+        "" => format!("{} does not match its schema", path.as_str()),
+        pointer => format!("{} does not match its schema at {pointer}", path.as_str()),
+    };
+    let kind = error.kind();
+    let detail = match kind.keyword() {
+        keyword @ ("const" | "enum" | "not" | "pattern" | "propertyNames") if is_secret => {
+            format!("the value violates `{keyword}`")
+        }
+        _ => error.masked_with("the value").to_string(),
+    };
+    printed(subject, &detail)
+}
+
+fn line_of(text: &str, at: usize) -> usize {
+    1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count()
+}
+
+/// Returns the parts of a document that a plan would mask, in order.
+fn secret_spans(path: &ZnodePath, document: &Document<'_>, secrets: &[String]) -> Vec<Range<usize>> {
+    let text = &*document.text;
+    if is_secret_place(path, secrets) {
+        return std::iter::once(0..text.len()).collect();
+    }
+    let mut found = secrets_in(text, secrets);
+    if let Ok(masked) = serde_json::from_slice(&masked_data(path, text.as_bytes(), secrets))
+        && let Some(node) = outline::of_json(text)
+    {
+        add_masked(&node, &masked, &mut found);
+    }
+    apart(found)
+}
+
+/// Adds the places of the values that are a mask in `masked`.
+fn add_masked(node: &Node, masked: &Value, found: &mut Vec<Range<usize>>) {
+    if masked.as_str() == Some(MASK) {
+        let quote = usize::from(matches!(
+            node.kind,
+            outline::Kind::Scalar(_, outline::ScalarStyle::DoubleQuoted)
+        ));
+        return found.push(node.span.start + quote..node.span.end - quote);
+    }
+    for (index, (name, entry)) in node.named_entries().enumerate() {
+        if let Some(masked) = masked.get(&name).or(masked.get(index)) {
+            add_masked(&entry.value, masked, found);
+        }
+    }
+}
+
+/// Returns a text with a mask for each line of each hidden part, and where `span` is in it.
+fn masked(text: &str, hidden: &[Range<usize>], span: &Range<usize>) -> (String, Range<usize>) {
+    let up_to = |limit: usize| {
+        let limit = (0..=limit.min(text.len()))
+            .rfind(|at| text.is_char_boundary(*at))
+            .unwrap_or(0);
+        let (mut out, mut end) = (String::new(), 0);
+        for secret in hidden.iter().filter(|secret| secret.start < limit) {
+            out.push_str(&text[end..secret.start]);
+            end = secret.end.min(limit);
+            let lines = text[secret.start..end].split('\n');
+            out.push_str(&lines.map(|_| MASK).collect::<Vec<_>>().join("\n"));
+        }
+        out + &text[end..limit]
+    };
+    let start = up_to(span.start);
+    let is_inside = hidden
+        .iter()
+        .any(|it| it.start < span.start && span.start < it.end);
+    let start = start.len()
+        - if is_inside {
+            start.strip_suffix(MASK).map_or(0, |_| MASK.len())
+        } else {
+            0
+        };
+    (up_to(text.len()), start..up_to(span.end).len().max(start))
+}

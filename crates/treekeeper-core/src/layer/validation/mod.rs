@@ -1,0 +1,225 @@
+//! `[[validate]]`: whether the data of desired znodes are in the format, and of the schema, that rules name.
+//!
+//! Judges the tree after all layers. The shell reads the files; no schema is ever fetched from elsewhere.
+
+mod finding;
+mod schema;
+mod sources;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use jsonschema::Validator;
+
+pub use finding::Finding;
+pub use schema::ReadSchema;
+pub use sources::Sources;
+
+use crate::code::Code;
+use crate::document::{Document, Format};
+use crate::model::protect::Glob;
+use crate::model::{DesiredTree, NodeId, SharedBytes, ZnodePath, file_path, printable};
+use crate::treefile::{Diagnostic, Label};
+
+/// The most findings of one tree.
+const FINDINGS_MAX: usize = 100;
+/// The most warnings about changed znodes that a plan spells out.
+const WARNINGS_MAX: usize = 20;
+
+/// A rule of a settings file.
+#[derive(Clone, Debug)]
+pub struct Rule {
+    pub paths: Vec<Glob>,
+    pub format: Format,
+    /// The file of a JSON Schema, and where the rule names it.
+    pub schema: Option<(String, Label)>,
+    /// Where the rule names its paths.
+    pub declared: Label,
+}
+
+/// Rules with their schemas.
+#[derive(Clone, Debug, Default)]
+pub struct Checks {
+    rules: Vec<(Rule, Option<Arc<Validator>>)>,
+    /// Every file that the schemas are made of.
+    files: BTreeMap<String, Vec<u8>>,
+}
+
+/// What a plan needs to know of the rules that its commit has passed.
+#[derive(Clone, Debug, Default)]
+pub struct Validated {
+    globs: Vec<Glob>,
+    /// The warnings about rules that match nothing.
+    idle: Vec<String>,
+}
+
+impl Rule {
+    /// Returns the same, with its schema named from a directory above that of the settings file on.
+    pub fn below(mut self, directory: &str) -> Rule {
+        if let Some((file, _)) = self.schema.as_mut().filter(|(file, _)| !file.starts_with('/')) {
+            *file = file_path::below(directory, file);
+        }
+        self
+    }
+
+    /// Returns the znodes that it applies to.
+    fn znodes(&self, desired: &DesiredTree) -> BTreeSet<NodeId> {
+        let found = self.paths.iter().flat_map(|glob| glob.find(&desired.tree));
+        found
+            .filter(|id| content(desired, *id, self.format).is_some())
+            .collect()
+    }
+}
+
+impl Checks {
+    /// Reads and compiles the schemas of rules, which name them from the top of the repository on.
+    ///
+    /// # Errors
+    /// Schemas that are missing or invalid, or that refer to anything outside of the repository.
+    pub fn compile(rules: Vec<Rule>, read: &mut ReadSchema<'_>) -> Result<Checks, Vec<Diagnostic>> {
+        let (mut checks, mut wrong) = (Checks::default(), Vec::new());
+        let mut compiled = BTreeMap::new();
+        for rule in rules {
+            let validator = rule.schema.as_ref().and_then(|(file, named)| {
+                let compile = || {
+                    let validator = schema::compile(file, named, read, &mut checks.files);
+                    validator.map(Arc::new).map_err(|found| wrong.push(*found)).ok()
+                };
+                compiled.entry(file.clone()).or_insert_with(compile).clone()
+            });
+            checks.rules.push((rule, validator));
+        }
+        if wrong.is_empty() { Ok(checks) } else { Err(wrong) }
+    }
+
+    /// Returns whether the schemas are those of an earlier commit with the same settings.
+    pub fn has_schemas_of(&self, earlier: &Checks) -> bool {
+        self.files == earlier.files
+    }
+
+    /// Returns what breaks a rule, by path; data that are the same in `passed` are not checked again.
+    ///
+    /// The names in `secrets` look secret besides the built-in ones.
+    pub fn violations(
+        &self,
+        desired: &DesiredTree,
+        passed: Option<&DesiredTree>,
+        secrets: &[String],
+    ) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for (rule, validator) in &self.rules {
+            for id in rule.znodes(desired) {
+                let (path, data) = (desired.tree.path(id), &desired.tree.content(id).data);
+                let before = passed.and_then(|passed| content(passed, passed.tree.find(&path)?, rule.format));
+                if before != Some(data) && found.len() < FINDINGS_MAX {
+                    found.extend(finding::of_rule(&path, data, rule, validator.as_deref(), secrets));
+                }
+            }
+        }
+        found.sort_by(|one, other| one.order().cmp(&other.order()));
+        found.dedup_by(|one, other| one.order() == other.order());
+        found.truncate(FINDINGS_MAX);
+        found
+    }
+
+    /// Returns a warning for each rule that matches nothing.
+    pub fn idle(&self, desired: &DesiredTree) -> Vec<Diagnostic> {
+        let rules = self.rules.iter().map(|(rule, _)| rule);
+        let warning = |rule: &Rule| Diagnostic {
+            code: Code::IDLE_RULE,
+            message: "this [[validate]] rule matches no znode".to_owned(),
+            primary: rule.declared.clone(),
+            secondary: None,
+            help: Some(
+                "`paths` are paths of znodes, not of files; * stays within one name, ** spans several"
+                    .to_owned(),
+            ),
+        };
+        rules
+            .filter(|rule| rule.znodes(desired).is_empty())
+            .map(warning)
+            .collect()
+    }
+
+    /// Returns a warning for each znode without a rule that is not in the format that its name promises.
+    pub fn unparsable(&self, desired: &DesiredTree, secrets: &[String]) -> Vec<Finding> {
+        let globs = self.globs();
+        let named = desired
+            .tree
+            .walk()
+            .filter(|id| Format::of_name(desired.tree.name(*id)).is_some());
+        let found = named.filter_map(|id| unparsable(desired, &desired.tree.path(id), &globs, secrets));
+        found.take(FINDINGS_MAX).collect()
+    }
+
+    /// Returns what plans of a tree that has passed need to know.
+    pub fn validated(&self, desired: &DesiredTree) -> Validated {
+        let line = |found: Diagnostic| {
+            let file = printable(&found.primary.source.name);
+            format!("{file}:{}: {} [{}]", found.place().0, found.message, found.code)
+        };
+        Validated {
+            globs: self.globs(),
+            idle: self.idle(desired).into_iter().map(line).collect(),
+        }
+    }
+
+    fn globs(&self) -> Vec<Glob> {
+        self.rules
+            .iter()
+            .flat_map(|(rule, _)| rule.paths.clone())
+            .collect()
+    }
+}
+
+impl Validated {
+    /// Returns the warnings of a plan that writes these znodes; they are safe to print.
+    pub fn warnings<'a>(
+        &self,
+        desired: &DesiredTree,
+        written: impl Iterator<Item = &'a ZnodePath>,
+        secrets: &[String],
+    ) -> Vec<String> {
+        let mut found = written.filter_map(|path| unparsable(desired, path, &self.globs, secrets));
+        let mut warnings = self.idle.clone();
+        warnings.extend(found.by_ref().take(WARNINGS_MAX).map(|it| it.in_one_line()));
+        if let more @ 1.. = found.count() {
+            warnings.push(format!(
+                "{more} more changed znodes do not parse [{}]",
+                Code::UNPARSABLE
+            ));
+        }
+        warnings
+    }
+}
+
+fn unparsable(
+    desired: &DesiredTree,
+    path: &ZnodePath,
+    ruled: &[Glob],
+    secrets: &[String],
+) -> Option<Finding> {
+    let format = Format::of_name(path.name()).filter(|_| !ruled.iter().any(|glob| glob.matches(path)))?;
+    let data = content(desired, desired.tree.find(path)?, format)?;
+    let document = Document::new(data, format);
+    let error = document.check().err()?;
+    Some(Finding::of_syntax(
+        Code::UNPARSABLE,
+        path,
+        data,
+        &document,
+        error,
+        secrets,
+    ))
+}
+
+/// Returns the data of a znode, unless it only holds other znodes.
+fn content(desired: &DesiredTree, id: NodeId, format: Format) -> Option<&SharedBytes> {
+    let data = &desired.tree.content(id).data;
+    // A znode of a tree file without properties holds `{}`.
+    let is_blank = data.is_empty() || (format != Format::Json && **data == *b"{}");
+    let is_directory = id == desired.tree.root() || (is_blank && !desired.tree.children(id).is_empty());
+    (!is_directory).then_some(data)
+}

@@ -1,0 +1,209 @@
+//! Compiles a JSON Schema from files of the repository.
+//!
+//! The library gets only files that were read here: it can reach neither the network nor the file system.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{ReferencingError, Retrieve, Uri, ValidationError, Validator};
+use serde_json::Value;
+
+use super::finding::{pointer_of, printed};
+use crate::code::Code;
+use crate::document::{Document, Format};
+use crate::model::printable;
+use crate::treefile::{Diagnostic, Label, SourceFile};
+
+/// The address of the top of the repository. It has a path, so that a reference can't climb above it unnoticed.
+const TOP: &str = "commit:///top/";
+/// The most files of one schema.
+const FILES_MAX: usize = 200;
+
+/// Reads a file, named from the top of the repository on; an error ends a sentence about it, such as "is missing".
+pub type ReadSchema<'a> = dyn FnMut(&str) -> Result<SourceFile, String> + 'a;
+
+/// A file of a schema.
+struct Part {
+    /// From the top of the repository on.
+    path: String,
+    address: String,
+    source: Arc<SourceFile>,
+    value: Arc<Value>,
+}
+
+/// The files that were read so far, by address.
+struct Known(BTreeMap<String, Arc<Value>>);
+
+impl Retrieve for Known {
+    fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
+        let value = self.0.get(uri.as_str()).ok_or("it was not read")?;
+        Ok(Value::clone(value))
+    }
+}
+
+/// Returns the schema in `file`, and adds it and the files that it refers to to `files`.
+pub(super) fn compile(
+    file: &str,
+    named: &Label,
+    read: &mut ReadSchema<'_>,
+    files: &mut BTreeMap<String, Vec<u8>>,
+) -> Result<Validator, Box<Diagnostic>> {
+    let outside =
+        |what: &str, label| wrong(format!("{} is outside of the repository", printable(what)), label);
+    let path = normal(file).ok_or_else(|| outside(file, named.clone()))?;
+    let mut parts = vec![part(address_of(&path), path, named.clone(), read)?];
+    while parts.len() <= FILES_MAX {
+        let known = parts.iter().map(|it| (it.address.clone(), Arc::clone(&it.value)));
+        let options = jsonschema::options().with_base_uri(parts[0].address.clone());
+        let error = match options
+            .with_retriever(Known(known.collect()))
+            .build(&parts[0].value)
+        {
+            Ok(validator) => {
+                files.extend(parts.into_iter().map(|it| (it.path, it.source.bytes.clone())));
+                return Ok(validator);
+            }
+            Err(error) => error,
+        };
+        let ValidationErrorKind::Referencing(ReferencingError::Unretrievable { uri, .. }) = error.kind()
+        else {
+            return Err(invalid(&parts, &error));
+        };
+        let label = reference(&parts, uri).unwrap_or_else(|| named.clone());
+        let shown = uri
+            .strip_prefix("commit://")
+            .map_or(uri.as_str(), |_| "the target of $ref");
+        let path = path_of(uri, &parts).ok_or_else(|| outside(shown, label.clone()))?;
+        parts.push(part(uri.clone(), path, label, read)?);
+    }
+    Err(wrong(
+        format!("the schema has more than {FILES_MAX} files"),
+        named.clone(),
+    ))
+}
+
+/// Reads and parses a file that is named at `label`.
+fn part(
+    address: String,
+    path: String,
+    label: Label,
+    read: &mut ReadSchema<'_>,
+) -> Result<Part, Box<Diagnostic>> {
+    let subject = format!("the schema {}", printable(&path));
+    let file = read(&path).map_err(|reason| wrong(format!("{subject} {reason}"), label))?;
+    let document = document(&path, &file.bytes);
+    let source = Arc::new(SourceFile {
+        name: file.name.clone(),
+        bytes: document.text.as_bytes().to_vec(),
+    });
+    let values = document.values().map_err(|error| {
+        let message = printed(format!("{subject} is not {}", document.format), &error.message);
+        wrong(message, label_at(&source, error.at..error.at))
+    })?;
+    Ok(Part {
+        path,
+        address,
+        source,
+        value: Arc::new(values.into_iter().next().unwrap_or_default()),
+    })
+}
+
+fn document<'a>(path: &str, bytes: &'a [u8]) -> Document<'a> {
+    let format = Format::of_name(path).filter(|format| *format == Format::Yaml);
+    Document::new(bytes, format.unwrap_or(Format::Json))
+}
+
+/// Returns a path without `.` and `..`; `None` if it leads out of the repository.
+fn normal(path: &str) -> Option<String> {
+    let mut names = Vec::new();
+    for name in path.split('/') {
+        match name {
+            "" | "." => {}
+            ".." => drop(names.pop()?),
+            name => names.push(name),
+        }
+    }
+    (!path.starts_with('/') && !names.is_empty() && !path.contains(char::is_control)).then(|| names.join("/"))
+}
+
+fn address_of(path: &str) -> String {
+    let encoded = path.bytes().map(
+        |byte| match byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) {
+            true => char::from(byte).to_string(),
+            false => format!("%{byte:02X}"),
+        },
+    );
+    TOP.to_owned() + &encoded.collect::<String>()
+}
+
+/// Returns the file at an address. An `$id` changes the base of a file's references: they still mean its neighbours.
+fn path_of(address: &str, parts: &[Part]) -> Option<String> {
+    let beside = |part: &Part| {
+        let id = part.value.get("$id").or(part.value.get("id"))?.as_str()?;
+        let (mut base, mut directory) = (id.rsplit_once('/')?.0, format!("{}/..", part.path));
+        while !address.starts_with(&format!("{base}/")) {
+            base = base
+                .rsplit_once('/')
+                .filter(|(above, _)| !above.ends_with('/'))?
+                .0;
+            directory.push_str("/..");
+        }
+        Some((directory + "/", &address[base.len() + 1..]))
+    };
+    let own = address.strip_prefix(TOP).map(|rest| (String::new(), rest));
+    let (directory, rest) = own.or_else(|| parts.iter().rev().find_map(beside))?;
+    let mut pieces = rest.split('%');
+    let mut bytes = (directory + pieces.next()?).into_bytes();
+    for piece in pieces {
+        let (digits, plain) = piece.split_at_checked(2)?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+        bytes.extend_from_slice(plain.as_bytes());
+    }
+    normal(std::str::from_utf8(&bytes).ok()?)
+}
+
+/// Returns where a reference names the last part of an address.
+fn reference(parts: &[Part], address: &str) -> Option<Label> {
+    let name = address.rsplit('/').find(|name| !name.is_empty())?;
+    parts.iter().rev().find_map(|part| {
+        let text = std::str::from_utf8(&part.source.bytes).ok()?;
+        let mut references = text.match_indices("$ref").map(|(at, key)| at..at + key.len());
+        let names_it = |key: &std::ops::Range<usize>| {
+            let value = text[key.end..].split(['\n', ',', '}']).next();
+            value.is_some_and(|value| value.contains(name))
+        };
+        references.find(names_it).map(|span| label_at(&part.source, span))
+    })
+}
+
+/// Returns what is wrong with a schema that doesn't compile, in the file that has the offending value.
+fn invalid(parts: &[Part], error: &ValidationError<'_>) -> Box<Diagnostic> {
+    let has_it = |part: &&Part| part.value.pointer(error.instance_path().as_str()) == Some(error.instance());
+    let part = parts.iter().find(has_it).unwrap_or(&parts[0]);
+    let span = document(&part.path, &part.source.bytes).span_of(0, &pointer_of(error));
+    let detail = error.masked_with("the value").to_string().replace(TOP, "");
+    let message = printed(format!("{} is not a valid JSON Schema", part.path), &detail);
+    wrong(message, label_at(&part.source, span))
+}
+
+fn label_at(source: &Arc<SourceFile>, span: std::ops::Range<usize>) -> Label {
+    Label {
+        source: Arc::clone(source),
+        span,
+        text: String::new(),
+    }
+}
+
+fn wrong(message: String, primary: Label) -> Box<Diagnostic> {
+    Box::new(Diagnostic {
+        code: Code::BAD_SCHEMA,
+        message,
+        primary,
+        secondary: None,
+        help: Some(
+            "a schema and every file that it refers to must be in the commit; nothing is fetched".to_owned(),
+        ),
+    })
+}

@@ -1,0 +1,249 @@
+//! Rules against data: which documents pass, and what is said about the others.
+
+use insta::assert_snapshot;
+
+use super::*;
+use crate::layer::{self, Declared, MountedFile, Rules};
+use crate::treefile::SourceFile;
+
+/// Returns what a rule says about the znode `/m/NAME`; the first of `schemas` is its schema.
+fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -> Vec<Diagnostic> {
+    let source = |name: &str, bytes: &[u8]| SourceFile {
+        name: name.to_owned(),
+        bytes: bytes.to_vec(),
+    };
+    let label = Label {
+        source: Arc::new(source("treekeeper.toml", b"rule")),
+        span: 0..4,
+        text: String::new(),
+    };
+    let rule = Rule {
+        paths: vec![Glob::parse("/m/**").unwrap()],
+        format,
+        schema: schemas
+            .first()
+            .map(|(name, _)| ((*name).to_owned(), label.clone())),
+        declared: label,
+    };
+    let mut read = |path: &str| {
+        let found = schemas.iter().find(|(name, _)| *name == path);
+        found
+            .map(|(name, text)| source(name, text.as_bytes()))
+            .ok_or("is missing".to_owned())
+    };
+    let checks = match Checks::compile(vec![rule], &mut read) {
+        Ok(checks) => checks,
+        Err(found) => return found,
+    };
+    let rules = Rules {
+        secret_names: vec!["pin".to_owned()],
+        ..Rules::default()
+    };
+    let mount = serde_json::from_str(r#"{"at":"/m","from":"m","layout":"files"}"#).unwrap();
+    let mounts = [Declared::configured(&mount)];
+    let file = MountedFile {
+        path: name.to_owned(),
+        data: data.into(),
+    };
+    let empty = layer::evaluate(Vec::new(), &rules).unwrap().desired;
+    let desired = layer::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits).unwrap();
+    let sources = Sources {
+        tree_files: Vec::new(),
+        mounts: &mounts,
+        rules: &rules,
+        read: &mut |name| Some(source(name, data)),
+    };
+    sources.diagnostics(checks.violations(&desired, None, &rules.secret_names))
+}
+
+fn judge(format: Format, data: impl AsRef<[u8]>, schemas: &[(&str, &str)]) -> String {
+    let found = judge_at("x", format, data.as_ref(), schemas);
+    let line = |it: &Diagnostic| {
+        let (line, column) = it.place();
+        format!("{}:{line}:{column}: {}\n", it.primary.source.name, it.message)
+    };
+    found.iter().map(line).collect()
+}
+
+#[test]
+fn documents_pass_as_their_programs_read_them() {
+    let utf16: Vec<u8> = "\u{feff}<a>é</a>"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    for (format, data) in [
+        (Format::Json, &b"\xef\xbb\xbf{\r\n\t\"a\": [1, 1e999, null]}"[..]),
+        (Format::Json, b"7"),
+        (
+            Format::Xml,
+            b"\xef\xbb\xbf<?xml version='1.0'?>\r\n<a xmlns:x='u'><x:b/></a>",
+        ),
+        (
+            Format::Xml,
+            b"<!DOCTYPE a [<!ENTITY e 'x'><!ENTITY f SYSTEM 'f.xml'>]><a>&e;&f;</a>",
+        ),
+        (
+            Format::Xml,
+            b"<?xml version='1.0' encoding='ISO-8859-1'?><a>caf\xe9</a>",
+        ),
+        (Format::Xml, &utf16),
+        (Format::XmlFragment, b"<shard/>\n<shard/>\n"),
+        (Format::XmlFragment, b"9000"),
+        (Format::XmlFragment, b""),
+        (Format::Yaml, b""),
+        (
+            Format::Yaml,
+            b"a: &x {b: 1}\nc:\n  <<: *x\n1: !Ref y\n'1': z\n---\n- d\n-\n- [e, -1]\n",
+        ),
+        (Format::Properties, b"# \\u\na=caf\xe9\na=\\u00\\\n  e9\nb\r c:\\"),
+    ] {
+        assert_eq!(judge(format, data, &[]), "", "{}", String::from_utf8_lossy(data));
+    }
+}
+
+#[test]
+fn syntax_errors_have_their_line_and_column() {
+    let all = [
+        (Format::Json, &b"{\n  \"\xc3\xa9\": 1,\n}"[..]),
+        (Format::Json, b"{\"a\": [\n\n"),
+        (Format::Json, b""),
+        (Format::Json, b"{}\n// note"),
+        (Format::Json, b"[\n\"\xe9\"]"),
+        (Format::Xml, b"<config><unclosed"),
+        (Format::Xml, b"<a>\n <b>\n</a>"),
+        (Format::Xml, b"<a/>\n<b/>"),
+        (Format::Xml, b"<a>\xe9</a>"),
+        (Format::XmlFragment, b"<a/><b>\n"),
+        (Format::XmlFragment, b"<a/></b>"),
+        (Format::XmlFragment, b"<?xml version='1.0'?><a/>"),
+        (Format::Yaml, b"a: 1\r\nb: [1\r\nc: 2\r\n"),
+        (Format::Yaml, b"a:\n  b: 1\n  'b': 2\n"),
+        (Format::Yaml, b"a: *nowhere\n"),
+        (Format::Properties, b"a=1\npath=C:\\users\n"),
+    ];
+    assert_snapshot!(all.map(|(format, data)| judge(format, data, &[])).concat(), @r"
+    m/x:3:1: /m/x is not valid JSON: key must be a string
+    m/x:1:8: /m/x is not valid JSON: the text ends while parsing a list
+    m/x:1:1: /m/x is not valid JSON: the text ends while parsing a value
+    m/x:2:1: /m/x is not valid JSON: trailing characters
+    m/x:2:2: /m/x is not valid JSON: it is not UTF-8
+    m/x:1:18: /m/x is not well-formed XML: the text ends inside an element
+    m/x:3:1: /m/x is not well-formed XML: expected 'b' tag, not 'a'
+    m/x:2:1: /m/x is not well-formed XML: unexpected text or markup; a document has one root element
+    m/x:1:4: /m/x is not well-formed XML: it is not UTF-8
+    m/x:1:8: /m/x is not a well-formed XML fragment: the element 'b' is not closed
+    m/x:1:5: /m/x is not a well-formed XML fragment: the element 'b' was not opened
+    m/x:1:1: /m/x is not a well-formed XML fragment: unexpected XML declaration
+    m/x:3:2: /m/x is not valid YAML: illegal placement of ':' indicator
+    m/x:3:3: /m/x is not valid YAML: duplicate key 'b'
+    m/x:1:4: /m/x is not valid YAML: while parsing node, found unknown anchor
+    m/x:2:8: /m/x is not a valid properties file: \u must be followed by four hexadecimal digits
+    ");
+}
+
+#[test]
+fn schemas_judge_json_yaml_and_properties() {
+    let schema = r#"{"properties": {"port": {"type": "integer"}, "hosts": {"items": {"minLength": 2}}},
+        "required": ["port"], "additionalProperties": {"type": "object"}}"#;
+    let schemas = [("s.json", schema)];
+    let all = [
+        (Format::Json, "{\"port\": 1}"),
+        (
+            Format::Json,
+            "{\n\t\"port\": \"80\",\n\t\"hosts\": [\"\\ud83d\\ude00b\",\n\"c\"]\n}",
+        ),
+        (Format::Yaml, "base: &b {port: 0x10}\n<<: *b\n---\n"),
+        (Format::Yaml, "port: 1\n---\nhosts:\n- ab\n- c\n"),
+        (Format::Yaml, "port: !!str 1\n"),
+        (Format::Properties, "# The port\nport = 80\n"),
+    ];
+    assert_snapshot!(all.map(|(format, data)| judge(format, data, &schemas)).concat(), @r#"
+    m/x:2:2: /m/x does not match its schema at /port: the value is not of type "integer"
+    m/x:4:1: /m/x does not match its schema at /hosts/1: the value is shorter than 2 characters
+    m/x:3:1: /m/x does not match its schema: "port" is a required property
+    m/x:5:3: /m/x does not match its schema at /hosts/1: the value is shorter than 2 characters
+    m/x:1:1: /m/x does not match its schema at /port: the value is not of type "integer"
+    m/x:2:1: /m/x does not match its schema at /port: the value is not of type "integer"
+    "#);
+}
+
+#[test]
+fn references_stay_inside_the_repository() {
+    let with = |root: &str| {
+        let schemas = [
+            ("s/root.json", root),
+            ("s/a b.json", r#"{"$ref": "../shared/port.yaml#/port"}"#),
+            ("shared/port.yaml", "port: {type: integer}"),
+            ("s/broken.json", "{\n,"),
+        ];
+        judge(Format::Json, "\"80\"", &schemas)
+    };
+    let all = [
+        r#"{"$ref": "a%20b.json"}"#,
+        r#"{"$id": "https://example.invalid/s/root.json", "$ref": "a%20b.json"}"#,
+        r#"{"$schema": "http://json-schema.org/draft-07/schema#", "type": "null"}"#,
+        "{\n\"$ref\": \"https://example.invalid/s.json\"}",
+        r#"{"$ref": "file:///shared/port.yaml"}"#,
+        r#"{"$ref": "../../shared/port.yaml"}"#,
+        r#"{"$ref": "missing.json"}"#,
+        r#"{"$ref": "broken.json"}"#,
+        r##"{"$ref": "#/nowhere"}"##,
+        "{\n\"type\": 5}",
+    ];
+    assert_snapshot!(all.map(with).concat(), @r#"
+    m/x:1:1: /m/x does not match its schema: the value is not of type "integer"
+    m/x:1:1: /m/x does not match its schema: the value is not of type "integer"
+    m/x:1:1: /m/x does not match its schema: the value is not of type "null"
+    s/root.json:2:2: https://example.invalid/s.json is outside of the repository
+    s/root.json:1:3: file:///shared/port.yaml is outside of the repository
+    s/root.json:1:3: the target of $ref is outside of the repository
+    s/root.json:1:3: the schema s/missing.json is missing
+    s/broken.json:2:1: the schema s/broken.json is not valid JSON: key must be a string
+    s/root.json:1:1: s/root.json is not a valid JSON Schema: Pointer '/nowhere' does not exist
+    s/root.json:2:1: s/root.json is not a valid JSON Schema: the value is not valid under any of the schemas listed in the 'anyOf' keyword
+    "#);
+    assert_eq!(with(r##"{"$ref": "#"}"##), "");
+}
+
+#[test]
+fn deep_and_expanding_documents_end_in_a_diagnostic() {
+    let anything = [("s.json", "{}")];
+    let level = |it: usize| format!("a{it}: &a{it} [{}]\n", format!("*a{}, ", it - 1).repeat(9));
+    let laughs = "a0: &a0 x\n".to_owned() + &(1..12).map(level).collect::<String>();
+    assert!(judge(Format::Yaml, laughs, &anything).contains("expand to too much"));
+    assert!(judge(Format::Yaml, "&a [*a]", &anything).contains("is not valid YAML"));
+    assert!(judge(Format::Yaml, "- ".repeat(50_000), &[]).contains("is not valid YAML"));
+    assert!(judge(Format::Json, "[".repeat(50_000), &anything).contains("is not valid JSON"));
+    assert!(judge(Format::Xml, "<a>".repeat(50_000), &[]).contains("ends inside"));
+}
+
+#[test]
+fn no_diagnostic_shows_a_secret() {
+    let strict =
+        r#"{"additionalProperties": {"type": "object", "additionalProperties": {"const": "canary2"}}}"#;
+    let schemas = [("s.json", strict)];
+    for (name, format, data) in [
+        ("x", Format::Json, "{\"credentials\": {\n\"solr\": \"canary\"\n}}"),
+        (
+            "x",
+            Format::Json,
+            "{\"credentials\": {\n\"solr\": \"canary\",,\n}}",
+        ),
+        ("x", Format::Json, "{\"password\":\n\"canary\" \"x\"}"),
+        (
+            "x",
+            Format::Json,
+            "{\"value\": \"canary\",\n\"name\": \"DB_PASS\"}",
+        ),
+        ("x", Format::Json, "{\"pin\": \"canary\"}"),
+        ("pin", Format::Json, "{\"a\": \"canary\"}"),
+        ("secrets/a", Format::Json, "canary"),
+        ("x", Format::Xml, "<a>\n<password>a&canary;b</password>\n</a>"),
+        ("x", Format::Yaml, "password: |\n  canary\n canary: [\n"),
+        ("x", Format::Properties, "db.password=canary\\uZZ"),
+    ] {
+        let found = judge_at(name, format, data.as_bytes(), &schemas);
+        let shown: String = found.iter().map(Diagnostic::render).collect();
+        assert!(!found.is_empty() && !shown.contains("canary"), "{data}\n{shown}");
+    }
+}

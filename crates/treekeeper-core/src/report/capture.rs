@@ -1,0 +1,152 @@
+//! What `capture` wrote into a working copy, and what it left: for programs, and as lines for people.
+
+use serde::Serialize;
+
+use super::counted;
+use super::line::Line;
+use crate::capture::{Capture, Drifted};
+use crate::model::{file_path, printable};
+
+/// The result of a capture; files are named from the top of the clone on.
+#[derive(Clone, Debug, Serialize)]
+pub struct CaptureReport {
+    /// The deployed commit that the live tree was compared with.
+    pub revision: String,
+    pub dry_run: bool,
+    pub captured: Vec<CapturedZnode>,
+    pub skipped: Vec<SkippedZnode>,
+    pub files: Vec<EditedFile>,
+}
+
+/// A znode whose drift the working copy has now.
+#[derive(Clone, Debug, Serialize)]
+pub struct CapturedZnode {
+    pub path: String,
+    /// What others did: `created`, `changed` or `deleted`.
+    pub drift: &'static str,
+    /// Empty if the working copy had the change already.
+    pub files: Vec<String>,
+}
+
+/// A znode whose drift is not captured.
+#[derive(Clone, Debug, Serialize)]
+pub struct SkippedZnode {
+    pub path: String,
+    pub drift: &'static str,
+    /// `conflict`, `invalid` or `inexpressible`.
+    pub cause: &'static str,
+    pub reason: String,
+}
+
+/// A file that was written or deleted.
+#[derive(Clone, Debug, Serialize)]
+pub struct EditedFile {
+    pub file: String,
+    pub deleted: bool,
+    /// Whether it holds something that plans mask.
+    pub secrets: bool,
+    /// Whether `git add` would leave it out.
+    pub ignored: bool,
+}
+
+/// Returns the warning about a file that was written with something that plans mask.
+pub fn secret_warning(file: &str) -> String {
+    format!(
+        "{} contains something that looks like a secret; check it before you commit it",
+        printable(file)
+    )
+}
+
+impl CaptureReport {
+    /// Returns the report of a capture whose files are named from `directory` on.
+    pub fn new(capture: &Capture, drift: &[Drifted], directory: &str, revision: String) -> CaptureReport {
+        let name = |file: &String| file_path::below(directory, file);
+        let word = |it: &Drifted| match (&it.deployed, &it.live) {
+            (None, _) => "created",
+            (_, None) => "deleted",
+            _ => "changed",
+        };
+        let captured = drift.iter().filter_map(|it| {
+            let files = capture.captured.get(&it.path)?;
+            Some(CapturedZnode {
+                path: it.path.as_str().to_owned(),
+                drift: word(it),
+                files: files.iter().map(name).collect(),
+            })
+        });
+        let skipped = drift.iter().filter_map(|it| {
+            let reason = capture.skipped.get(&it.path)?;
+            Some(SkippedZnode {
+                path: it.path.as_str().to_owned(),
+                drift: word(it),
+                cause: reason.word(),
+                reason: reason.to_string(),
+            })
+        });
+        let files = capture.files.iter().map(|(file, bytes)| EditedFile {
+            file: name(file),
+            deleted: bytes.is_none(),
+            secrets: capture.secret_files.contains(file),
+            ignored: false,
+        });
+        CaptureReport {
+            revision,
+            dry_run: false,
+            captured: captured.collect(),
+            skipped: skipped.collect(),
+            files: files.collect(),
+        }
+    }
+
+    /// Returns a line for each captured znode, with the files that hold it, and the sum.
+    pub fn text(&self) -> String {
+        if self.captured.is_empty() && self.skipped.is_empty() {
+            return format!(
+                "Nothing to capture: the live tree is as {:.12} has it.\n",
+                self.revision
+            );
+        }
+        let line = |znode: &CapturedZnode| {
+            let edited = |file: &&String| self.files.binary_search_by(|it| it.file.cmp(file)).is_ok();
+            let files: Vec<&str> = znode.files.iter().filter(edited).map(String::as_str).collect();
+            let files = match (znode.files.is_empty(), files.is_empty()) {
+                (true, _) => " (already in the working copy)".to_owned(),
+                (_, true) => String::new(),
+                _ => format!(" ({})", files.join(", ")),
+            };
+            format!(
+                "{}\n",
+                printable(&format!("{} {}{files}", znode.drift, znode.path))
+            )
+        };
+        let verb = if self.dry_run { "Would capture" } else { "Captured" };
+        let (znodes, files) = (
+            counted(self.captured.len(), "znode"),
+            counted(self.files.len(), "file"),
+        );
+        self.captured.iter().map(line).collect::<String>() + &format!("{verb} {znodes} in {files}.\n")
+    }
+
+    /// Returns the warnings about files, and about each znode that is not captured.
+    pub fn warnings(&self) -> Vec<Line> {
+        let secrets = self
+            .files
+            .iter()
+            .filter(|it| it.secrets)
+            .map(|it| secret_warning(&it.file));
+        let ignored = self.files.iter().filter(|it| it.ignored);
+        let ignored = ignored.map(|it| {
+            format!(
+                "git ignores {}: add it with `git add --force`",
+                printable(&it.file)
+            )
+        });
+        let skipped = self.skipped.iter().map(|it| {
+            let SkippedZnode {
+                path, drift, reason, ..
+            } = it;
+            printable(&format!("{path} was {drift}, and is not captured: {reason}")).into_owned()
+        });
+        secrets.chain(ignored).chain(skipped).map(Line::Warning).collect()
+    }
+}

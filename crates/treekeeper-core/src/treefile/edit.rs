@@ -1,0 +1,192 @@
+//! Edits of single statements in the text of a valid tree file; every other line stays as it is, and so does every
+//! comment.
+//!
+//! Places are the `at` of parsed nodes and properties. Lines end in LF, the last one too.
+
+use std::ops::Range;
+
+use super::lines::{self, Line};
+use super::statements;
+use crate::expression::literal_length;
+use crate::model::Value;
+use crate::model::python::{Prefix, write_lines, write_repr};
+
+/// The indentation of a level in a file that has none yet.
+const INDENT: &str = "  ";
+
+/// A statement that is not blank and not a comment.
+struct Statement<'a> {
+    indent: &'a str,
+    content: &'a str,
+    /// With its indent and its line end.
+    lines: Range<usize>,
+}
+
+/// Returns a value as an expression.
+pub fn expression(value: &Value) -> String {
+    let mut text = String::new();
+    if !write_lines(value, &mut text) {
+        write_repr(value, Prefix::Plain, &mut text);
+    }
+    text
+}
+
+/// Returns the statement at a place.
+pub fn statement_at(text: &str, at: usize) -> &str {
+    from(text, at).next().map_or("", |statement| statement.content)
+}
+
+/// Returns whether the statement at a place is a node; a property there is its type.
+pub fn is_node(text: &str, at: usize) -> bool {
+    from(text, at).next().is_some_and(|statement| statement.is_node())
+}
+
+/// Gives the property at a place a new value; `whole` is its statement, for a line that can't be kept.
+pub fn set_property(text: &str, at: usize, value: &Value, whole: &str) -> String {
+    let content = statement_at(text, at);
+    let (old, new) = match lines::read_back(content) {
+        Some(Line::Property { expression: old, .. } | Line::QuotedProperty { expression: old, .. }) => {
+            let start = content.len() - old.len();
+            (start..start + without_comment(old).len(), expression(value))
+        }
+        Some(Line::Node { kind: Some(old), .. }) => {
+            let start = content.len() - old.len();
+            let kind = if let Value::String(kind) = value {
+                kind.as_str()
+            } else {
+                None
+            };
+            let fits = |kind: &&str| {
+                let line = format!("{}{kind}", &content[..start]);
+                !kind.contains(char::is_control)
+                    && matches!(lines::read_back(&line), Some(Line::Node { kind: Some(read), .. }) if read == *kind)
+            };
+            match kind.filter(fits) {
+                Some(kind) => (start..content.len(), kind.to_owned()),
+                None => return add_property(&remove_property(text, at), at, whole),
+            }
+        }
+        _ => (0..content.len(), whole.to_owned()),
+    };
+    [&text[..at + old.start], &new, &text[at + old.end..]].concat()
+}
+
+/// Adds a statement after the properties that the node at a place begins with.
+pub fn add_property(text: &str, node: usize, statement: &str) -> String {
+    let properties = block(text, node)
+        .enumerate()
+        .take_while(|(number, it)| *number == 0 || !it.is_node());
+    let end = properties.last().map_or(text.len(), |(_, it)| it.lines.end);
+    format!(
+        "{}{}{statement}\n{}",
+        &text[..end],
+        inner_indent(text, node),
+        &text[end..]
+    )
+}
+
+/// Adds a node, as it is exported, after everything below the node at a place.
+pub fn add_node(text: &str, parent: usize, exported: &str) -> String {
+    let end = block(text, parent).last().map_or(text.len(), |it| it.lines.end);
+    let (indent, step) = (inner_indent(text, parent), step(text));
+    let line =
+        |it: Statement<'_>| format!("{indent}{}{}\n", if it.is_node() { "" } else { step }, it.content);
+    [
+        &text[..end],
+        &from(exported, 0).map(line).collect::<String>(),
+        &text[end..],
+    ]
+    .concat()
+}
+
+/// Removes the property at a place.
+pub fn remove_property(text: &str, at: usize) -> String {
+    let content = statement_at(text, at);
+    if let Some(Line::Node { kind: Some(kind), .. }) = lines::read_back(content) {
+        let head = content[..content.len() - kind.len()].trim_end();
+        let head = head.strip_suffix(':').unwrap_or(head).trim_end();
+        return [&text[..at], head, &text[at + content.len()..]].concat();
+    }
+    without(text, from(text, at).take(1))
+}
+
+/// Removes the node at a place with everything below it.
+pub fn remove_node(text: &str, at: usize) -> String {
+    without(text, block(text, at))
+}
+
+impl Statement<'_> {
+    fn is_node(&self) -> bool {
+        matches!(lines::read(self.content), Line::Node { .. })
+    }
+}
+
+/// Returns the statements from the line of a place on.
+fn from(text: &str, at: usize) -> impl Iterator<Item = Statement<'_>> {
+    let first = text[..at].rfind('\n').map_or(0, |end| end + 1);
+    let is_blank = |it: char| u8::try_from(it).is_ok_and(lines::blank);
+    statements(&text[first..]).filter_map(move |(start, line)| {
+        let content = line.trim_matches(is_blank);
+        (!content.is_empty() && !content.starts_with('#')).then(|| Statement {
+            indent: &line[..line.len() - line.trim_start_matches(is_blank).len()],
+            content,
+            lines: first + start..(first + start + line.len() + 1).min(text.len()),
+        })
+    })
+}
+
+/// Returns the node at a place and the statements below it.
+fn block(text: &str, at: usize) -> impl Iterator<Item = Statement<'_>> {
+    let mut all = from(text, at);
+    let node = all.next();
+    let width = node.as_ref().map_or(0, |node| node.indent.len());
+    node.into_iter()
+        .chain(all.take_while(move |it| it.indent.len() > width))
+}
+
+/// Returns the indent of the statements directly below the node at a place.
+fn inner_indent(text: &str, node: usize) -> String {
+    let mut indents = block(text, node).map(|it| it.indent);
+    let own = indents.next().unwrap_or_default();
+    indents
+        .next()
+        .map_or_else(|| format!("{own}{}", step(text)), str::to_owned)
+}
+
+/// Returns how the file indents a level.
+fn step(text: &str) -> &str {
+    let mut indents = from(text, 0).map(|it| it.indent);
+    let top = indents.next().unwrap_or_default();
+    indents
+        .find_map(|it| it.strip_prefix(top).filter(|step| !step.is_empty()))
+        .unwrap_or(INDENT)
+}
+
+/// Removes statements; a comment after a value stays, in a line of its own.
+fn without<'a>(text: &str, removed: impl Iterator<Item = Statement<'a>>) -> String {
+    let (mut out, mut end) = (String::new(), 0);
+    for statement in removed {
+        out.push_str(&text[end..statement.lines.start]);
+        end = statement.lines.end;
+        if let Line::Property { expression, .. } | Line::QuotedProperty { expression, .. } =
+            lines::read(statement.content)
+            && let comment = expression[without_comment(expression).len()..].trim_start()
+            && !comment.is_empty()
+        {
+            out.push_str(&format!("{}{comment}\n", statement.indent));
+        }
+    }
+    out + &text[end..]
+}
+
+fn without_comment(expression: &str) -> &str {
+    let mut at = 0;
+    while let Some(length) = expression[at..].find(['#', '\'', '"']) {
+        at += length;
+        match literal_length(&expression[at..]) {
+            Some(length) => at += length,
+            None => return expression[..at].trim_end(),
+        }
+    }
+    expression
+}

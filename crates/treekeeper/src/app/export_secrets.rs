@@ -1,0 +1,43 @@
+//! Which files of an export hold something that plans would mask.
+
+use std::path::{Path, PathBuf};
+
+use treekeeper_core::capture::{files_with_secrets, is_secret_file};
+use treekeeper_core::layer::{ExportedFiles, Rules};
+use treekeeper_core::model::{ZnodePath, file_path};
+use treekeeper_core::treefile::{Exported, FileValues, SourceFile};
+
+/// Returns them for the znode at `path`, exported to `place` with layout `files`.
+pub fn of_files(exported: &ExportedFiles, path: &ZnodePath, place: &Path, rules: &Rules) -> Vec<PathBuf> {
+    let files = exported.files.iter();
+    let secret = files.filter(|(name, data)| is_secret_file(path, name, data, &rules.secret_names));
+    // Without a name, `join` would add a slash.
+    secret
+        .map(|(name, _)| place.join(name).components().collect())
+        .collect()
+}
+
+/// Returns them for the znode at `path`, exported as the tree file `output` with its `values` in this directory.
+pub fn of_tree_file(
+    exported: &Exported,
+    path: &ZnodePath,
+    output: &Path,
+    values: &str,
+    rules: &Rules,
+) -> Vec<PathBuf> {
+    let file = SourceFile {
+        name: output
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned(),
+        bytes: exported.text.clone().into_bytes(),
+    };
+    let named = exported
+        .values
+        .iter()
+        .map(|(name, data)| (file_path::below(values, name), Ok(data.clone())));
+    let above = path.parent().unwrap_or_else(ZnodePath::root);
+    let found = files_with_secrets(file, &above, &FileValues::Read(named.collect()), rules);
+    found.iter().map(|name| output.with_file_name(name)).collect()
+}

@@ -1,0 +1,48 @@
+//! The schemas of `[[validate]]` rules in a working copy, read under the same rules as in a commit.
+
+use std::path::{Path, PathBuf};
+
+use treekeeper_core::layer::validation::{Checks, Rule};
+use treekeeper_core::treefile::{Diagnostic, SourceFile};
+
+use crate::engine;
+use crate::git::{self, OfDirectory, ReadLimits};
+
+/// Compiles rules, each with the directory of its settings file.
+///
+/// Schemas must be inside the clone; without one, inside `directory`.
+///
+/// # Errors
+/// Schemas that can't be read or used.
+pub fn compile(
+    rules: Vec<(Rule, PathBuf)>,
+    directory: &Path,
+    limits: &ReadLimits,
+) -> Result<Checks, Vec<Diagnostic>> {
+    let absolute = |path: &Path| Path::new(".").join(path).canonicalize().unwrap_or_default();
+    let directory = absolute(directory);
+    let top = git::top_of_clone(&directory).unwrap_or(&directory);
+    let from_top = |(rule, beside): (Rule, PathBuf)| {
+        let beside = absolute(&beside);
+        rule.below(&beside.strip_prefix(top).unwrap_or(&beside).to_string_lossy())
+    };
+    let here = absolute(Path::new(""));
+    let mut files = OfDirectory {
+        directory: top,
+        limits,
+    };
+    Checks::compile(rules.into_iter().map(from_top).collect(), &mut |path| {
+        let place = top.join(path);
+        if place.canonicalize().is_ok_and(|real| real != place) {
+            return Err("is not a regular file".to_owned());
+        }
+        let file =
+            engine::schema_file(path, &mut files).map_err(|error| format!("cannot be read: {error}"))??;
+        let name = place
+            .strip_prefix(&here)
+            .unwrap_or(&place)
+            .to_string_lossy()
+            .into_owned();
+        Ok(SourceFile { name, ..file })
+    })
+}

@@ -1,0 +1,136 @@
+//! `capture`: drift into the working copy, so that it can be committed.
+//!
+//! The drift is that of `diff`: the same job plans it.
+
+use clap::Args;
+use treekeeper_core::code::Code;
+use treekeeper_core::model::ZnodePath;
+use treekeeper_core::operation::Outcome;
+use treekeeper_core::plan::Change;
+use treekeeper_core::report::capture::CaptureReport;
+use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::report::{Command, counted, diagnostics};
+
+use crate::app::capture::{self, Checkout, Writing};
+use crate::app::session::on_session;
+use crate::app::znode_path::znode_path;
+use crate::app::{Problem, status, sync};
+use crate::cli::exit::Exit;
+use crate::cli::global::Global;
+use crate::cli::lock_wait::LockWait;
+use crate::cli::operate::{operate, syncer};
+use crate::cli::plan_view::View;
+use crate::cli::runtime::block_on;
+use crate::cli::stdout::{print_bytes, print_json};
+use crate::cli::{ending, reply, say};
+
+const EXAMPLES: &str = "Examples:
+  treekeeper capture                  all drift
+  treekeeper capture /configs/shop    the drift of one subtree
+
+Exit codes: 0 the working copy has all of the drift, 1 some of it is not captured, or an error.";
+
+/// Write drift into the working copy of a clone, so that it can be committed
+///
+/// Each change goes to the file and the layer that define the znode; comments and other lines stay.
+/// A znode that the working copy changes in another way is listed and left alone.
+/// Nothing is staged or committed, and nothing is written to ZooKeeper.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct CaptureArgs {
+    /// Only these subtrees
+    // The global `--path` already has the id `path`.
+    #[arg(id = "subtrees", value_name = "PATH", default_value = "/")]
+    paths: Vec<String>,
+    /// Show what would be captured, and write no file
+    #[arg(short = 'n', long)]
+    dry_run: bool,
+}
+
+/// Captures the drift and returns 0, or 1 if some of it is left.
+pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
+    let settings = global.settings()?;
+    let connection = settings.connection()?.for_reading();
+    let paths = options.paths.iter().map(|path| znode_path(path));
+    let paths: Vec<ZnodePath> = paths.collect::<Result<_, _>>()?;
+    let (top, repository) = (capture::top_of_clone()?, settings.repository()?);
+    let compared = block_on(on_session(&connection, async |session| {
+        status::deployed(session).await
+    }))?;
+    let syncer = syncer(&settings, connection.clone(), LockWait::default())?;
+    let mut changes: Vec<Change> = Vec::new();
+    for path in paths {
+        let within = (!path.is_root()).then_some(path);
+        let job = sync::drift(&syncer, &repository, &compared, within.clone());
+        let receipt = operate(&syncer, job, global.quiet, &mut say::event_printer(global.quiet))?;
+        if !matches!(receipt.outcome, Outcome::Planned) {
+            if global.json {
+                View::asked(true, None, false, Command::Plan)?.print(&receipt, &settings.redaction())?;
+            }
+            return Ok(ending::report(&receipt, settings.secret_names(), Command::Plan));
+        }
+        let plan = receipt.plan.unwrap_or_default();
+        if let Some(within) = within.filter(|_| plan.managed == 0 && plan.is_empty()) {
+            return Err(status::unmanaged(&within, compared.revision.as_str()));
+        }
+        changes.extend_from_slice(&plan.changes);
+    }
+    let drift = block_on(on_session(&connection, async |session| {
+        capture::drifted(session, &changes).await
+    }))?;
+    let checkout = Checkout::new(
+        top,
+        repository,
+        settings.rules(),
+        settings.read_limits(),
+        compared,
+    );
+    let writing = if options.dry_run {
+        Writing::Nothing
+    } else {
+        Writing::Files
+    };
+    match checkout.capture(&drift, writing)? {
+        Ok(report) => print(global, &report),
+        Err(found) => {
+            if global.json {
+                reply::print_invalid(&found, settings.secret_names())?;
+            }
+            say::lines(&diagnostics::lines(
+                &found,
+                settings.secret_names(),
+                diagnostics::NOTHING_WRITTEN,
+            ));
+            Ok(Exit::Error)
+        }
+    }
+}
+
+fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
+    let is_complete = report.skipped.is_empty();
+    match (global.json, is_complete) {
+        (false, _) => print_bytes(report.text().as_bytes())?,
+        (true, true) => reply::print_ok(report)?,
+        (true, false) => print_json(&Reply::new(
+            OutcomeWord::Failed,
+            vec![Code::CAPTURE_INCOMPLETE],
+            report,
+        ))?,
+    }
+    say::lines(&report.warnings());
+    if !is_complete {
+        let message = format!(
+            "the drift of {} is not captured",
+            counted(report.skipped.len(), "znode")
+        );
+        let problem = Problem::error(message).with_code(Code::CAPTURE_INCOMPLETE);
+        say::problem(
+            &problem.with_hint("`treekeeper diff` shows it; edit the files by hand, or let a sync revert it"),
+        );
+        return Ok(Exit::Error);
+    }
+    if !report.files.is_empty() && !report.dry_run && !global.quiet {
+        say::hint("review the changes with `git status` and `git diff`, then commit and push them");
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,64 @@
+//! A `[[validate]]` rule as the repository's settings write it.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use toml::Spanned;
+use treekeeper_core::document::Format;
+use treekeeper_core::layer::validation::Rule;
+use treekeeper_core::model::protect::{GLOBS_MAX, Glob};
+use treekeeper_core::treefile::{Label, SourceFile};
+
+/// The most rules of one file: each is looked up in the tree.
+const RULES_MAX: usize = 1_000;
+
+/// The keys of a rule.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RuleKeys {
+    paths: Spanned<Vec<Spanned<String>>>,
+    format: Format,
+    schema: Option<Spanned<String>>,
+}
+
+/// Returns the rules of a settings file, or what is wrong with one and where.
+pub(super) fn rules(
+    keys: Vec<RuleKeys>,
+    file: &Arc<SourceFile>,
+) -> Result<Vec<Rule>, (String, Range<usize>)> {
+    if let Some(extra) = keys.get(RULES_MAX) {
+        return Err((
+            format!("more than {RULES_MAX} [[validate]] rules"),
+            extra.paths.span(),
+        ));
+    }
+    let label = |span| Label {
+        source: Arc::clone(file),
+        span,
+        text: String::new(),
+    };
+    let glob = |text: &Spanned<String>| {
+        Glob::parse(text.get_ref()).map_err(|error| (format!("in `paths`: {error}"), text.span()))
+    };
+    let rule = |RuleKeys {
+                    paths,
+                    format,
+                    schema,
+                }| {
+        if !(1..=GLOBS_MAX).contains(&paths.get_ref().len()) {
+            return Err((format!("`paths` takes 1 to {GLOBS_MAX} globs"), paths.span()));
+        }
+        if let Some(schema) = schema.as_ref().filter(|_| !format.has_values()) {
+            let message = "`schema` is a JSON Schema, for the formats json, yaml and properties";
+            return Err((message.to_owned(), schema.span()));
+        }
+        Ok(Rule {
+            paths: paths.get_ref().iter().map(glob).collect::<Result<_, _>>()?,
+            format,
+            schema: schema.map(|schema| (schema.get_ref().clone(), label(schema.span()))),
+            declared: label(paths.span()),
+        })
+    };
+    keys.into_iter().map(rule).collect()
+}

@@ -1,0 +1,98 @@
+//! Applies the `[[validate]]` rules of a commit to its tree.
+//!
+//! What passes is decided in the core. Without rules nothing is read.
+
+use std::sync::Arc;
+
+use treekeeper_core::layer::validation::{Checks, Sources};
+use treekeeper_core::treefile::SourceFile;
+
+use super::commit_tree::{CommitTree, NoTree, Reading, complete_files};
+use super::git_failure::failure;
+use super::mounts::read_data;
+use crate::git::{Below, GitError, OfCommit};
+
+/// The size limit of one file of a schema.
+const SCHEMA_BYTES_MAX: u64 = 4 << 20;
+
+impl Reading<'_> {
+    /// Returns the tree if it passes its rules; `known` has the same settings, and has passed.
+    pub fn validated(
+        &mut self,
+        mut tree: CommitTree,
+        known: Option<&CommitTree>,
+    ) -> Result<CommitTree, NoTree> {
+        if tree.settings.validate.is_empty() {
+            return Ok(tree);
+        }
+        let directory = self.mirror.directory();
+        let rules = tree
+            .settings
+            .validate
+            .iter()
+            .map(|rule| rule.clone().below(&directory));
+        let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).at_the_top();
+        let mut failed = None;
+        let checks = Checks::compile(rules.collect(), &mut |path| {
+            let file = schema_file(path, &mut files).map_err(|error| failed = Some(error));
+            file.unwrap_or_else(|()| Err(String::new()))
+        });
+        // Schemas don't count as files of the tree.
+        self.mirror.take_bytes_below();
+        if let Some(error) = failed {
+            return Err(failure(error).into());
+        }
+        let checks = checks.map_err(NoTree::Invalid)?;
+        let passed = known.filter(|known| checks.has_schemas_of(&known.checks));
+        let passed = passed.map(|known| &known.desired);
+        let findings = checks.violations(&tree.desired, passed, &self.rules.secret_names);
+        if findings.is_empty() {
+            (tree.validated, tree.checks) = (checks.validated(&tree.desired), checks);
+            return Ok(tree);
+        }
+        if known.is_some() {
+            // Reading all files reports it.
+            return Err(NoTree::Invalid(Vec::new()));
+        }
+        let (tree_files, _) = complete_files(self.mirror, self.revision, &self.limits)?;
+        let mut files = OfCommit::new(self.mirror, self.revision, &self.limits);
+        let sources = Sources {
+            tree_files: tree_files.into_iter().map(Arc::new).collect(),
+            mounts: &tree.settings.mounts,
+            rules: self.rules,
+            read: &mut |path| regular_file(path, u64::MAX, &mut files).ok()?.ok(),
+        };
+        let diagnostics = sources.diagnostics(findings);
+        self.mirror.take_bytes_below();
+        Err(NoTree::Invalid(diagnostics))
+    }
+}
+
+/// Returns a file of a schema, or the end of a sentence that says why it is none.
+///
+/// # Errors
+/// Files that can't be listed or read.
+pub fn schema_file(path: &str, files: &mut dyn Below) -> Result<Result<SourceFile, String>, GitError> {
+    regular_file(path, SCHEMA_BYTES_MAX, files)
+}
+
+/// Returns a regular file of at most so many bytes, or the end of a sentence that says why it is none.
+///
+/// # Errors
+/// Files that can't be listed or read.
+pub fn regular_file(
+    path: &str,
+    bytes_max: u64,
+    files: &mut dyn Below,
+) -> Result<Result<SourceFile, String>, GitError> {
+    let mut entries = files.list(&[path])?.into_iter();
+    Ok(match entries.find(|entry| entry.name == path.as_bytes()) {
+        None => Err("is not a file of the repository".to_owned()),
+        Some(entry) if !entry.is_file() => Err("is not a regular file".to_owned()),
+        Some(entry) if entry.bytes > Some(bytes_max) => Err(format!("has more than {bytes_max} bytes")),
+        Some(entry) => Ok(SourceFile {
+            name: path.to_owned(),
+            bytes: read_data(vec![entry], files)?.pop().unwrap_or_default().to_vec(),
+        }),
+    })
+}

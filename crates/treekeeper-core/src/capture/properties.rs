@@ -16,7 +16,7 @@ pub(super) struct Keys<'a> {
 
 impl<'a> Keys<'a> {
     /// Reads the entries of a file; there are none if it does not parse.
-    pub fn new(file: &'a TextFile<'_>) -> Keys<'a> {
+    pub fn new(file: &'a TextFile) -> Keys<'a> {
         let text = file.text.as_str();
         let is_one_document = |one: &Entry, next: &Entry| {
             let mut between = text[one.end..next.start].lines();

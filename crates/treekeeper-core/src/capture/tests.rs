@@ -1,6 +1,7 @@
 //! Drift against files: what is written, and that the result desires what is live.
 
 mod laws;
+mod spring;
 
 use insta::assert_snapshot;
 
@@ -21,7 +22,7 @@ fn copy(files: &[(&str, &str)]) -> WorkingCopy {
         let (layer, rest) = name.split_once('/').unwrap();
         let keys = match rest.split_once(['/', '.']).map_or(rest, |it| it.0) {
             "m" => r#""from":"m","layout":"files","ignore":["*.md"]"#.to_owned(),
-            "keys" => format!(r#""from":"{rest}","layout":"leaves""#),
+            "keys" => format!(r#""from":"{rest}","layout":"leaves","profiles":["prod"]"#),
             "flat" => format!(r#""from":"{rest}","layout":"leaves","separator":".""#),
             _ if rest.contains(".zk") => {
                 copy.tree_files.push((*name).to_owned());

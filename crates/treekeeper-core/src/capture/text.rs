@@ -4,22 +4,32 @@
 
 use std::ops::Range;
 
-use crate::document::{BYTE_ORDER_MARK, latin1};
+use crate::document::latin1;
+use crate::model::text_file;
 
 /// A text file.
-pub(super) struct TextFile<'a> {
+pub(super) struct TextFile {
     /// Every line ends in LF.
     pub text: String,
     pub is_latin1: bool,
-    mark: &'a [u8],
+    mark: Vec<u8>,
+    /// How a unit is written, if the file is UTF-16.
+    utf16: Option<fn(u16) -> [u8; 2]>,
     /// Each line's content and end, as the file has them.
-    lines: Vec<(&'a [u8], &'a [u8])>,
+    lines: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-impl<'a> TextFile<'a> {
-    /// Decodes a file as UTF-8, or else as Latin-1.
-    pub fn new(bytes: &'a [u8]) -> TextFile<'a> {
-        let content = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
+impl TextFile {
+    /// Decodes a file as UTF-8 or UTF-16, or else as Latin-1.
+    pub fn new(bytes: &[u8]) -> TextFile {
+        let utf16 = text_file::from_utf16(bytes);
+        let unit = if bytes.first() == Some(&0xff) {
+            u16::to_le_bytes
+        } else {
+            u16::to_be_bytes
+        };
+        let bytes = utf16.as_ref().map_or(bytes, String::as_bytes);
+        let content = &bytes[text_file::text_start(bytes)..];
         let mut lines = Vec::new();
         let mut rest = content;
         while !rest.is_empty() {
@@ -29,7 +39,7 @@ impl<'a> TextFile<'a> {
             } else {
                 after.len().min(1)
             });
-            lines.push((line, end));
+            lines.push((line.to_vec(), end.to_vec()));
             rest = after;
         }
         let plain: Vec<u8> = lines
@@ -41,7 +51,8 @@ impl<'a> TextFile<'a> {
         TextFile {
             is_latin1: text.is_err(),
             text: text.unwrap_or_else(|error| latin1(error.as_bytes())),
-            mark: &bytes[..bytes.len() - content.len()],
+            mark: bytes[..bytes.len() - content.len()].to_vec(),
+            utf16: utf16.is_some().then_some(unit),
             lines,
         }
     }
@@ -62,10 +73,10 @@ impl<'a> TextFile<'a> {
             .iter()
             .map(|it| self.encoded(it))
             .collect();
-        let lines = self.lines[..before].iter().copied();
+        let lines = self.lines[..before].iter().map(parts);
         let lines = lines.chain(changed.iter().map(|line| (&line[..], usual)));
         let mut lines = lines
-            .chain(self.lines[old.len() - after..].iter().copied())
+            .chain(self.lines[old.len() - after..].iter().map(parts))
             .peekable();
         let is_open = self.lines.last().is_some_and(|(_, end)| end.is_empty());
         let mut bytes = self.mark.to_vec();
@@ -75,7 +86,15 @@ impl<'a> TextFile<'a> {
                 bytes.extend_from_slice(if end.is_empty() { usual } else { end });
             }
         }
-        bytes
+        let Some(unit) = self.utf16 else {
+            return bytes;
+        };
+        let text = format!(
+            "{}{}",
+            text_file::BYTE_ORDER_MARK,
+            String::from_utf8_lossy(&bytes)
+        );
+        text.encode_utf16().flat_map(unit).collect()
     }
 
     fn encoded(&self, line: &str) -> Vec<u8> {
@@ -84,6 +103,10 @@ impl<'a> TextFile<'a> {
             false => line.as_bytes().to_vec(),
         }
     }
+}
+
+fn parts((line, end): &(Vec<u8>, Vec<u8>)) -> (&[u8], &[u8]) {
+    (line, end)
 }
 
 /// Returns a text with a part replaced.

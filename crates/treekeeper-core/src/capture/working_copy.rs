@@ -74,7 +74,7 @@ impl WorkingCopy {
             Ok((declared.clone(), chosen.into_iter().map(file).collect()))
         };
         let mounts = mounts.map(with_files).collect::<Result<_, Vec<Diagnostic>>>()?;
-        layer::mount(desired, mounts, limits)
+        Ok(layer::mount(desired, mounts, limits)?.0)
     }
 }
 

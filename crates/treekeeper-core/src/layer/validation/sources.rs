@@ -64,9 +64,9 @@ impl Sources<'_> {
 
     fn in_leaves(&mut self, finding: &Finding, mount: &Mount, rest: &str) -> Option<Label> {
         let file = Arc::new((self.read)(&mount.from)?);
-        let found = leaves(&file, mount.separator, &self.rules.layer_limits).ok()?;
-        let leaf = found.into_iter().find(|leaf| leaf.path == rest)?;
-        Some(self.at_definition(finding, &file, leaf.at.start))
+        let found = leaves(&file, mount, &self.rules.layer_limits).ok()?;
+        let leaf = found.leaves.iter().find(|leaf| leaf.path == rest)?;
+        Some(self.at_definition(finding, &found.source, leaf.at.start))
     }
 
     fn in_tree_file(&self, finding: &Finding, trees: &[FileTree]) -> Option<Label> {

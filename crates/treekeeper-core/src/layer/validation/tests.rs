@@ -46,7 +46,9 @@ fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -
         data: data.into(),
     };
     let empty = layer::evaluate(Vec::new(), &rules).unwrap().desired;
-    let desired = layer::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits).unwrap();
+    let desired = layer::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits)
+        .unwrap()
+        .0;
     let sources = Sources {
         tree_files: Vec::new(),
         mounts: &mounts,

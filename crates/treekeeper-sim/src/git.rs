@@ -87,6 +87,7 @@ impl Source<'_> {
                 }),
                 protect: Vec::new(),
                 unread: Vec::new(),
+                validated: Default::default(),
             },
             None => Answer::Files {
                 files,

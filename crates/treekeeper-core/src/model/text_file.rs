@@ -46,7 +46,7 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
 }
 
 /// Decodes UTF-16; `None` for another encoding or a damaged file, which the parser then refuses.
-fn from_utf16(bytes: &[u8]) -> Option<String> {
+pub fn from_utf16(bytes: &[u8]) -> Option<String> {
     let (units, rest) = bytes.as_chunks::<2>();
     if !is_utf16(bytes) || !rest.is_empty() {
         return None;

@@ -115,6 +115,7 @@ impl Settings {
             mounts: self.config.mount.clone(),
             ownership: self.ownership.clone(),
             layers: self.path.as_deref().map(Layers::of_path).unwrap_or_default(),
+            secret_names: self.secret_names().to_vec(),
             ..Rules::default()
         }
     }

@@ -232,7 +232,7 @@ mod tests {
                 id: reader.to_string(),
                 permissions: 1,
             }]),
-            is_deleted: place % 2 == 0,
+            is_deleted: place.is_multiple_of(2),
         }
     }
 

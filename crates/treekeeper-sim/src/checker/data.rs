@@ -72,9 +72,10 @@ impl Checker {
 
     /// I13: once a transaction is applied, a backup has what it overwrote, unless the store is too small.
     pub(super) fn judge_saved(&mut self, operation: Operation, overwritten: Vec<Copy>) {
-        let stored = (!overwritten.is_empty())
-            .then(|| stored(&self.mirror))
-            .unwrap_or_default();
+        if overwritten.is_empty() {
+            return;
+        }
+        let stored = stored(&self.mirror);
         for copy in overwritten {
             if stored.contains(&copy) {
                 self.saved.push((copy, self.mirror.now));

@@ -261,9 +261,10 @@ impl Driver<'_> {
             false => Arc::default(),
         };
         let is_target = self.fetched.as_ref() == Some(&revision);
-        let expected = is_target
-            .then(|| Arc::clone(&self.expected_children))
-            .unwrap_or_default();
+        let expected = match is_target {
+            true => Arc::clone(&self.expected_children),
+            false => Arc::default(),
+        };
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         let known = git.idle().and_then(|source| source.known_tree(&revision, &rules));
         let read =

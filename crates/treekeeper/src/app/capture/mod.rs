@@ -66,10 +66,7 @@ pub fn top_of_clone() -> Result<PathBuf, Problem> {
 /// NoAuth, a lost session.
 pub async fn drifted(session: &Session, changes: &[Change]) -> Result<Vec<Drifted>, Problem> {
     let extra = changes.iter().filter(|change| change.data().is_none());
-    let scope = Scope {
-        subtrees: Vec::new(),
-        nodes: extra.map(|change| change.path().clone()).collect(),
-    };
+    let scope = Scope::new(Vec::new(), extra.map(|change| change.path().clone()).collect());
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
     let drifted = |change: &Change| {
         let path = change.path().clone();

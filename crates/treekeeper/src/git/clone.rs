@@ -12,6 +12,13 @@ pub fn top_of_clone(directory: &Path) -> Option<&Path> {
     directory.ancestors().find(|above| above.join(".git").exists())
 }
 
+/// Returns whether the clone at `top` has this commit.
+pub fn has_commit(top: &Path, commit: &str) -> bool {
+    let mut git = Command::new("git");
+    git.current_dir(top).args(["cat-file", "-e", commit]);
+    git.output().is_ok_and(|output| output.status.success())
+}
+
 /// Returns those of these files, named from `top` on, that `git add` would leave out; none if git doesn't say.
 pub fn ignored<'a>(top: &Path, files: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
     // The leading `./` keeps a name that begins with a colon from being read as a pathspec.

@@ -42,7 +42,7 @@ mod version;
 
 pub use below::{Below, OfCommit, OfDirectory};
 pub use blame::Blamed;
-pub use clone::{ignored, top_of_clone};
+pub use clone::{has_commit, ignored, top_of_clone};
 pub use directory::{read_directory, read_files, read_settings, unread_files};
 pub use environment::Environment;
 pub use error::{EntryKind, GitError, HeadKind, Limit};

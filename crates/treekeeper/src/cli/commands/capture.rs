@@ -8,6 +8,7 @@ use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::plan::Change;
 use treekeeper_core::report::capture::CaptureReport;
+use treekeeper_core::report::line::Line;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Command, counted, diagnostics};
 
@@ -23,6 +24,7 @@ use crate::cli::plan_view::View;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};
 use crate::cli::{ending, reply, say};
+use crate::git;
 
 const EXAMPLES: &str = "Examples:
   treekeeper capture                  all drift
@@ -78,6 +80,12 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let drift = block_on(on_session(&connection, async |session| {
         capture::drifted(session, &changes).await
     }))?;
+    if !drift.is_empty() && !git::has_commit(&top, compared.revision.as_str()) {
+        say::lines(&[Line::Warning(format!(
+            "this clone lacks the deployed commit {:.12}: pull, or check that it is the right repository",
+            compared.revision.as_str()
+        ))]);
+    }
     let checkout = Checkout::new(
         top,
         repository,

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use insta::assert_snapshot;
+use treekeeper_testkit::repository::Repository;
 
 use super::json::check;
 use super::scene::Scene;
@@ -265,4 +266,19 @@ fn export_warns_about_each_file_with_a_secret() {
     .stdout;
     check("export", &json, "secrets");
     assert!(json.contains("\"secret_files\": [\n    \"app.zk\""), "{json}");
+}
+
+#[test]
+fn a_clone_without_the_deployed_commit_gets_a_warning() {
+    let scene = Scene::new();
+    scene.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
+    scene.said(&["sync"]);
+    scene.session.set("/app", br#"{"n":2}"#);
+    let other = Repository::new();
+    other.commit(&[("other.zk", "/other\n")]);
+    let said = scene
+        .treekeeper
+        .run_in(&other.path(), &["capture", "--dry-run"])
+        .stderr;
+    assert!(said.contains("this clone lacks the deployed commit"), "{said}");
 }

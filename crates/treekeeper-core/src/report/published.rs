@@ -5,6 +5,7 @@
 use serde::Deserialize;
 
 use super::status::Health;
+use crate::model::pauses::Pause;
 use crate::model::{printable, short_version};
 
 /// A published state.
@@ -20,6 +21,7 @@ pub struct Published {
     zxid: Option<i64>,
     drift: Option<Differing>,
     blockers: Vec<String>,
+    pauses: Vec<serde_json::Value>,
     hosts: Vec<PublishedHost>,
 }
 
@@ -115,6 +117,11 @@ impl Published {
             ),
         });
         lines.extend(self.blockers.iter().map(|reason| row("blocked", reason)));
+        let pauses = self
+            .pauses
+            .iter()
+            .filter_map(|pause| Pause::deserialize(pause).ok());
+        lines.extend(pauses.map(|pause| row("paused", &pause.line())));
         lines.extend(self.hosts.iter().map(PublishedHost::line));
         let zxid = self.zxid.map(|zxid| format!(", transaction 0x{zxid:x}"));
         let zxid = zxid.unwrap_or_default();

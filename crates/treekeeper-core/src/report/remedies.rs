@@ -351,7 +351,9 @@ fn fixing(fix: &Fix) -> &'static str {
              VERSION --force`"
         }
         Fix::NameVersion => "name it: `treekeeper resume VERSION`, with the commit that the hosts run",
-        Fix::NameAnotherVersion => "to set another one, name it: `treekeeper resume VERSION`",
+        Fix::NameAnotherVersion => {
+            "to set another version, name it; `resume --sync` and `resume --heal` end the pauses of daemons"
+        }
     }
 }
 

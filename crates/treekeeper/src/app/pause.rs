@@ -46,11 +46,15 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
 /// Too many pauses; NoAuth, a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = Timestamp::now();
+    let before = pauses(session).await?;
     update(session, |kept| kept.with(pause.clone(), now)).await?;
     if pause.hold.until().is_some_and(|until| until <= now) {
-        let left = pauses(session).await?;
+        let left = before.with(pause.clone(), now);
         if let Some(wider) = left.lasting(now).find(|other| other.hold.covers(&pause.hold)) {
             return Ok(format!("A wider pause still holds it. {}", wider.reported()));
+        }
+        if left.lasting(now).count() == before.lasting(now).count() {
+            return Ok("Nothing changed: there is no such pause.".to_owned());
         }
     }
     Ok(pause.reported_at(now))

@@ -2,6 +2,8 @@
 
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::lock_queue::Syncer as Candidate;
+use treekeeper_core::model::order::Hold;
+use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::{ClusterVersion, printable};
 use treekeeper_core::operation::{Failure, Timestamp};
 use treekeeper_core::reconciler::requests::{LOOK, REQUESTS_PATH, Request};
@@ -72,8 +74,19 @@ impl Daemon {
             syncing: pauses.syncing_until(now).map(moment),
             healing: pauses.healing_until(now).map(moment),
         };
+        let lasting: Vec<Pause> = pauses.lasting(now).cloned().collect();
+        // Drift below a path is healed when its pause is lifted or runs out.
+        let path_pauses = self.known.pauses.iter().chain(&lasting);
+        let ends = path_pauses.filter_map(|pause| match pause.hold {
+            Hold::Heal { path: Some(_), until } if lasting.contains(pause) => Some(moment(until)),
+            Hold::Heal { path: Some(_), .. } => Some(self.now()),
+            _ => None,
+        });
+        if let Some(end) = ends.min() {
+            self.hear(Event::CompareBy(end));
+        }
         self.hear(Event::Held(holds));
-        self.known.pauses = pauses.lasting(now).cloned().collect();
+        self.known.pauses = lasting;
     }
 
     /// Reads what is asked of the leader; orders are forgotten when they are carried out.

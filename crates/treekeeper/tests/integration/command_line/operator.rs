@@ -269,7 +269,7 @@ fn resume_of_a_cluster_that_runs_changes_nothing() {
     scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
     assert_snapshot!(scene.refusal(&["resume"], 1), @r"
     error[TK1117]: the cluster is neither stopped nor paused: its version is by-hand
-    hint: to set another one, name it: `treekeeper resume VERSION`
+    hint: to set another version, name it; `resume --sync` and `resume --heal` end the pauses of daemons
     ");
     assert_snapshot!(scene.said(&["resume", before.as_str().unwrap()]), @"Resumed: hosts should run <first>.");
 }

@@ -124,4 +124,28 @@ fn resume_ends_each_kind_of_pause() {
     assert_eq!(pauses(), 1);
     run("resume --heal");
     assert_eq!(pauses(), 0);
+    assert_eq!(
+        run("resume --heal /typo"),
+        "Nothing changed: there is no such pause.\n"
+    );
+}
+
+#[test]
+fn drift_is_healed_when_the_pause_of_its_path_ends() {
+    let desk = Desk::new();
+    desk.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    let run = |line: &str| desk.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
+    let is_edited = |path| desk.session.get(path) == b"edited";
+    run("pause --heal /app/a --until 1h");
+    run("pause --heal /app/b --until 3s");
+    desk.session.set("/app/a", b"edited");
+    desk.session.set("/app/b", b"edited");
+    wait("the pause that runs out", || !is_edited("/app/b"));
+    assert!(is_edited("/app/a"));
+    let status = run(&format!("status --server http://{address}"));
+    assert!(status.contains("healing of /app/a until"), "{status}");
+    run("resume --heal /app/a");
+    wait("the pause that is lifted", || !is_edited("/app/a"));
 }

@@ -42,7 +42,7 @@ fn an_admin_orders_everything() {
         browser.text().contains("workers = 2 -> 7")
     });
     browser.press("Sync now");
-    send(&browser, "Sync: begins");
+    send(&browser, &format!("Sync of {second:.12}: begins"));
     wait("the sync", || site.session.text("/hosts").contains(&second));
     assert!(site.session.text("/shop").contains('7'));
 
@@ -65,7 +65,7 @@ fn an_admin_orders_everything() {
         browser.text().contains("pool = 99 -> 10")
     });
     browser.press("Heal");
-    send(&browser, "Heal: begins");
+    send(&browser, ": begins");
     wait("the heal", || site.session.text("/shop/database").contains("10"));
 
     browser.open(&site.url("/orders/abort"));

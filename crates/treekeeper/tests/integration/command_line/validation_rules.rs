@@ -213,7 +213,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     scene.commit("no glob", &[("treekeeper.toml", &settings)]);
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob begins with a slash, such as /roles/**
-    hint: in the repository this file holds [[mount]], [[validate]] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
     let files = |text| {

@@ -11,12 +11,12 @@ use super::Moment;
 use crate::model::{Revision, ZnodePath};
 use crate::plan::{Mark, Plan};
 
-/// How long after the heal before it each heal of the same change is due; after the last, the znode is contested.
+/// How long the second and third heal of a znode wait if the same change is back; after the third, it is contested.
 const PAUSES: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(300)];
 /// How long a heal counts.
 const REMEMBERED: Duration = Duration::from_secs(3_600);
-/// Changes that are remembered; of more, which somebody else's sync makes, each is healed whenever it is seen.
-const MARKS_MAX: usize = 10_000;
+/// Znodes that are remembered; of more, which somebody else's sync makes, each is healed whenever it drifts.
+const PATHS_MAX: usize = 10_000;
 /// Where the leader keeps them, so that the next one goes on counting.
 pub const HEALS_PATH: &str = "/treekeeper/heals";
 /// How much of their paths is kept there, in bytes.
@@ -27,11 +27,23 @@ const KEPT_BYTES_MAX: usize = 256 << 10;
 pub struct Heals {
     /// The commit that was healed to: with another one, only contested znodes are remembered.
     commit: Option<Revision>,
-    /// The number of heals, and when the last one was, counted from an hour before the daemon started: so long may one
-    /// of the leader before be ago.
-    done: BTreeMap<Mark, (usize, Moment)>,
-    /// Those by the leader before: any change there may be the one that it has reverted.
-    inherited: BTreeMap<ZnodePath, (usize, Moment)>,
+    done: BTreeMap<ZnodePath, Healed>,
+}
+
+/// The heals of one znode.
+#[derive(Clone, Copy, Debug)]
+struct Healed {
+    count: usize,
+    /// The last one, counted from an hour before the daemon started: an earlier leader's may be that old.
+    last: Moment,
+    /// The hash of what it reverted; unknown for an earlier leader's, so that any change may be the same.
+    found: Option<u64>,
+}
+
+impl Healed {
+    fn is_contested(&self) -> bool {
+        self.count > PAUSES.len()
+    }
 }
 
 /// What the next leader gets. What was found is not in it: it may be secret, and a hash of it could be guessed.
@@ -81,25 +93,21 @@ impl Heals {
         };
         let known = healed.into_iter().filter_map(|(path, count, at)| {
             let age = Duration::try_from(clock.duration_since(at)).unwrap_or_default();
-            (age < REMEMBERED && count > 0).then(|| (path, (count, now + REMEMBERED - age)))
+            (age < REMEMBERED && count > 0).then(|| {
+                let (last, found) = (now + REMEMBERED - age, None);
+                (path, Healed { count, last, found })
+            })
         });
         Heals {
             commit,
-            done: BTreeMap::new(),
-            inherited: known.collect(),
+            done: known.collect(),
         }
     }
 
     /// Returns the data for [`HEALS_PATH`].
     pub fn to_bytes(&self, now: Moment, clock: Timestamp) -> Vec<u8> {
-        let done = self.done.iter().map(|((path, _), healed)| (path, healed));
-        let mut counts = BTreeMap::new();
-        for (path, healed) in self.inherited.iter().chain(done) {
-            let most = counts.entry(path).or_insert(*healed);
-            *most = (*most).max(*healed);
-        }
         let mut bytes = 0;
-        let healed = counts.into_iter().map_while(|(path, (count, last))| {
+        let healed = self.done.iter().map_while(|(path, &Healed { count, last, .. })| {
             bytes += path.as_str().len();
             let age = (now + REMEMBERED).saturating_sub(last);
             let at = clock.checked_sub(age).unwrap_or(clock);
@@ -115,22 +123,20 @@ impl Heals {
     /// Forgets what was healed here and below, so that it is healed at once, also where it was contested.
     pub fn forgive(&mut self, within: Option<&ZnodePath>) {
         let is_kept = |path: &ZnodePath| within.is_some_and(|within| !path.is_within(within));
-        self.done.retain(|(path, _), _| is_kept(path));
-        self.inherited.retain(|path, _| is_kept(path));
+        self.done.retain(|path, _| is_kept(path));
     }
 
     /// Forgets what was healed at the znodes that a sync has changed: their new values have not been contested.
     pub fn deployed(&mut self, plan: &Plan) {
         let changed: BTreeSet<&ZnodePath> = plan.changes.iter().map(|change| change.path()).collect();
-        self.done.retain(|(path, _), _| !changed.contains(path));
-        self.inherited.retain(|path, _| !changed.contains(path));
+        self.done.retain(|path, _| !changed.contains(path));
     }
 
     /// Returns the znodes that the data of [`HEALS_PATH`] say are no longer healed.
     pub fn contested(data: &[u8], clock: Timestamp) -> Vec<ZnodePath> {
-        let healed = Heals::inherited(data, Moment::ZERO, clock).inherited.into_iter();
+        let healed = Heals::inherited(data, Moment::ZERO, clock).done.into_iter();
         healed
-            .filter(|(_, (count, _))| *count > PAUSES.len())
+            .filter(|(_, healed)| healed.is_contested())
             .map(|(path, _)| path)
             .collect()
     }
@@ -139,27 +145,24 @@ impl Heals {
     pub fn judge(&mut self, plan: &Plan, commit: &Revision, bounds: &Bounds, now: Moment) -> Verdict {
         if self.commit.as_ref() != Some(commit) {
             self.commit = Some(commit.clone());
-            self.done.retain(|_, (count, _)| *count > PAUSES.len());
-            self.inherited.retain(|_, (count, _)| *count > PAUSES.len());
+            self.done.retain(|_, healed| healed.is_contested());
         }
         let now = now + REMEMBERED;
-        let is_recent = |(_, last): &(usize, Moment)| now.saturating_sub(*last) < REMEMBERED;
-        self.done.retain(|_, healed| is_recent(healed));
-        self.inherited.retain(|_, healed| is_recent(healed));
+        self.done
+            .retain(|_, healed| now.saturating_sub(healed.last) < REMEMBERED);
         let mut verdict = Verdict::default();
         for change in &plan.changes {
             let mark = change.mark();
-            let healed = self.done.get(&mark);
-            let due = match healed.or_else(|| self.inherited.get(&mark.0)) {
-                None => now,
-                Some((count, last)) => match PAUSES.get(count - 1) {
-                    Some(pause) => *last + *pause,
-                    None => {
-                        verdict.contested.push(mark.0.clone());
-                        verdict.left.push(mark.0);
-                        continue;
-                    }
-                },
+            let due = match self.done.get(&mark.0) {
+                Some(healed) if healed.is_contested() => {
+                    verdict.contested.push(mark.0.clone());
+                    verdict.left.push(mark.0);
+                    continue;
+                }
+                Some(healed) if healed.found.is_none_or(|found| found == mark.1) => {
+                    healed.last + PAUSES[healed.count - 1]
+                }
+                _ => now,
             };
             if !bounds.permit(&mark.0) {
                 verdict.left.push(mark.0);
@@ -176,11 +179,11 @@ impl Heals {
 
     /// Notes that these changes were reverted.
     pub fn healed(&mut self, marks: BTreeSet<Mark>, now: Moment) {
-        for mark in marks {
-            if self.done.len() < MARKS_MAX || self.done.contains_key(&mark) {
-                let before = self.inherited.get(&mark.0).copied().unwrap_or_default();
-                let (count, last) = self.done.entry(mark).or_insert(before);
-                (*count, *last) = (*count + 1, now + REMEMBERED);
+        for (path, found) in marks {
+            let count = self.done.get(&path).map_or(0, |healed| healed.count) + 1;
+            if count > 1 || self.done.len() < PATHS_MAX {
+                let (last, found) = (now + REMEMBERED, Some(found));
+                self.done.insert(path, Healed { count, last, found });
             }
         }
     }
@@ -243,10 +246,10 @@ mod tests {
         let inherit = |at| Heals::inherited(&kept, Moment::ZERO, clock(at));
         let mut next = inherit(100);
         assert_eq!(turn(&mut next, &found, 1), (1, 1, 0, Some(230)), "one is due");
-        assert_eq!(turn(&mut next, &found[..1], 230), (1, 0, 0, None));
-        assert_eq!(turn(&mut next, &found[..1], 231), (0, 1, 1, None));
         // Whoever led before has not said what it found: this may be it.
         assert_eq!(turn(&mut next, &[("/a", "another's")], 229), (0, 1, 0, Some(230)));
+        assert_eq!(turn(&mut next, &found[..1], 230), (1, 0, 0, None));
+        assert_eq!(turn(&mut next, &found[..1], 231), (0, 1, 1, None));
         assert_eq!(
             turn(&mut inherit(3_640), &found, 0),
             (2, 0, 0, None),
@@ -275,6 +278,15 @@ mod tests {
     }
 
     #[test]
+    fn a_fight_with_changing_values_ends_after_three_heals() {
+        let mut heals = Heals::default();
+        for (now, value) in [(0, "a"), (1, "b"), (2, "c")] {
+            assert_eq!(turn(&mut heals, &[("/a", value)], now), (1, 0, 0, None));
+        }
+        assert_eq!(turn(&mut heals, &[("/a", "d")], 3), (0, 1, 1, None));
+    }
+
+    #[test]
     fn other_changes_and_other_commits_are_healed_at_once() {
         let mut heals = Heals::default();
         assert_eq!(turn(&mut heals, &[("/a", "theirs")], 0), (1, 0, 0, None));
@@ -283,10 +295,10 @@ mod tests {
             (2, 0, 0, None)
         );
         assert_eq!(
-            turn(&mut heals, &[("/a", "theirs"), ("/c", "x")], 2),
-            (1, 1, 0, Some(30))
+            turn(&mut heals, &[("/b", "theirs"), ("/c", "x")], 2),
+            (1, 1, 0, Some(31))
         );
-        let verdict = heals.judge(&plan(&[("/a", "theirs")]), &commit("b"), &Bounds::default(), s(3));
+        let verdict = heals.judge(&plan(&[("/b", "theirs")]), &commit("b"), &Bounds::default(), s(3));
         assert_eq!(verdict.healing.len(), 1);
     }
 

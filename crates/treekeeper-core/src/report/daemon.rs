@@ -92,6 +92,8 @@ pub struct Known {
     pub behind: Option<usize>,
     /// Znodes that others change back after every heal.
     pub contested: Vec<String>,
+    /// Why the last heal was refused or failed.
+    pub heal_failure: Option<String>,
     /// Why the cluster can't be read now.
     pub away: Option<String>,
     /// Whether another replica leads.
@@ -267,7 +269,12 @@ fn sentence(known: &Known, state: Condition) -> String {
                 0 => String::new(),
                 count => format!("; {} changed back after every heal", counted(count, "znode")),
             };
-            format!("The tree has drifted: {}{contested}.", cluster.drift.counted())
+            let failure = known.heal_failure.as_ref();
+            let failure = failure.map_or(String::new(), |why| format!(" It is not healed: {why}."));
+            format!(
+                "The tree has drifted: {}{contested}.{failure}",
+                cluster.drift.counted()
+            )
         }
         (Condition::Unknown, Some(cluster), _) if cluster.health() != Health::Broken => {
             format!("Drift is {}.", cluster.drift.counted())

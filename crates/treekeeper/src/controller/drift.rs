@@ -8,9 +8,10 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::{Depth, Outcome, Receipt, Timestamp};
-use treekeeper_core::plan::{Change, Counts, Plan};
+use treekeeper_core::plan::{Change, Counts, Mark, Plan};
 use treekeeper_core::reconciler::{self, Bounds, Ending, Event, HEALS_PATH, Heals};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
+use treekeeper_core::report::ending;
 
 use super::work::ended;
 use super::{Daemon, Notice};
@@ -149,7 +150,6 @@ impl Daemon {
         let now = self.now();
         let heals = self.heals(link.session()).await?;
         let verdict = heals.judge(plan, &deployed.revision, bounds, now);
-        let mut heals = heals.clone();
         if let Some(at) = verdict.again_at {
             self.hear(Event::CompareBy(at));
         }
@@ -162,15 +162,41 @@ impl Daemon {
             self.known.contested.clone_from(&contested);
             self.announce(Notice::Contested(contested)).await;
         }
+        self.known.heal_failure = None;
         if verdict.healing.is_empty() {
             return Ok(None);
         }
-        let began = Instant::now();
-        heals.healed(verdict.healing.clone(), now);
+        let receipt = self
+            .revert(verdict.healing.clone(), deployed, link, cancel)
+            .await?;
+        if matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Failed(_)) {
+            let ending = ending::Ending::of(&receipt, &self.syncer.policy.secret_names);
+            self.known.heal_failure = ending.reasons.into_iter().next();
+        }
+        // Deletions that a policy refuses must not hold up the other changes.
+        let writes = plan.changes.iter().filter(|change| change.data().is_some());
+        let writes = &verdict.healing & &writes.map(Change::mark).collect();
+        let is_mixed = !writes.is_empty() && writes.len() < verdict.healing.len();
+        if is_mixed && matches!(receipt.outcome, Outcome::Refused(_)) {
+            return self.revert(writes, deployed, link, cancel).await.map(Some);
+        }
+        Ok(Some(receipt))
+    }
+
+    async fn revert(
+        &mut self,
+        marks: BTreeSet<Mark>,
+        deployed: &Compared,
+        link: &mut Link,
+        cancel: &CancellationToken,
+    ) -> Result<Receipt, Problem> {
+        let (began, now) = (Instant::now(), self.now());
+        let mut heals = self.heals(link.session()).await?.clone();
+        heals.healed(marks.clone(), now);
         // Noted before it is done: this daemon may die in between.
         let kept = heals.to_bytes(now, Timestamp::now());
         zk::put_own(link.session(), HEALS_PATH, &kept).await?;
-        let job = sync::heal(&self.syncer, &self.repository, deployed, verdict.healing);
+        let job = sync::heal(&self.syncer, &self.repository, deployed, marks);
         let receipt = self.drive(job, link, cancel).await;
         if receipt.transactions > 0 {
             // Also what was sent without an answer may have reverted them.
@@ -178,7 +204,7 @@ impl Daemon {
         }
         self.measures.healed(&receipt, began);
         self.announce(Notice::Healed(Box::new(receipt.clone()))).await;
-        Ok(Some(receipt))
+        Ok(receipt)
     }
 
     /// Returns what was healed within the last hour, also by the leader before.
@@ -204,6 +230,7 @@ impl Daemon {
         }
         if !drift.is_found() {
             self.known.contested.clear();
+            self.known.heal_failure = None;
         }
         drift
     }

@@ -149,3 +149,29 @@ fn drift_is_healed_when_the_pause_of_its_path_ends() {
     run("resume --heal /app/a");
     wait("the pause that is lifted", || !is_edited("/app/a"));
 }
+
+#[test]
+fn healing_goes_on_beside_a_refusal_and_gives_up_a_fight() {
+    let desk = Desk::configured(SECRET, |_| "[delete]\nznodes_max = 1\n".to_owned());
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--drift", "heal"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.treekeeper.stdout(&["pause", "--heal", "--until", "1h"]);
+    desk.session.create("/app/job", b"");
+    desk.session.create("/app/other-job", b"");
+    desk.treekeeper.stdout(&["resume", "--heal"]);
+    wait("the reason", || {
+        state(&address)["sentence"]
+            .to_string()
+            .contains("It is not healed: ")
+    });
+    for n in 2..5 {
+        desk.session.set("/app", format!("{{\"n\":{n}}}").as_bytes());
+        wait("the heal", || desk.session.json("/app")["n"] == 1);
+    }
+    desk.session.set("/app", b"{\"n\":5}");
+    wait("the end of the fight", || {
+        state(&address)["contested"][0] == "/app"
+    });
+    assert_eq!(desk.session.json("/app")["n"], 5);
+    assert!(desk.session.try_get("/app/job").is_some());
+}

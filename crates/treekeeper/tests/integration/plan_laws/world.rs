@@ -20,7 +20,7 @@ use treekeeper_core::operation::{BackupRules, Context, Mode, Operation, Receipt,
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
-use treekeeper_zookeeper::{Acl, Permissions, Stat};
+use treekeeper_zookeeper::{Acl, Error, ErrorCode, Permissions, Stat};
 
 use crate::support::mirror::options as git_options;
 use crate::support::other_client::{OtherClient, wait};
@@ -375,13 +375,13 @@ impl<'a> Cluster<'a> {
         self.run(Operation::apply(saved, options(case, Mode::Apply), context))
     }
 
-    /// Returns the counters of every node that a case may name; no ACL hides them.
+    /// Returns the counters of every node that a case may name; zeros where the server hides them, as 3.9.2 does.
     pub fn freeze(&self) -> Frozen {
         let paths = universe().into_iter().chain(own_nodes().map(str::to_owned));
         paths
-            .filter_map(|path| {
-                let stat = wait(self.other_client.client().exists(&path)).unwrap()?;
-                Some((path, counters(&stat)))
+            .filter_map(|path| match wait(self.other_client.client().exists(&path)) {
+                Err(Error::Server(ErrorCode::NoAuth)) => Some((path, Counters::default())),
+                stat => Some((path, counters(&stat.unwrap()?))),
             })
             .collect()
     }
@@ -403,7 +403,7 @@ impl<'a> Cluster<'a> {
         let mut live: BTreeMap<String, (Map<String, Value>, bool)> = BTreeMap::new();
         for path in universe() {
             let client = self.other_client.client();
-            if wait(client.exists(&path)).unwrap().is_none() {
+            if wait(client.exists(&path)).ok()?.is_none() {
                 continue;
             }
             let (data, stat) = wait(client.get_data(&path)).ok()?;

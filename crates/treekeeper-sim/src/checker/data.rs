@@ -79,6 +79,8 @@ impl Checker {
         for copy in overwritten {
             if stored.contains(&copy) {
                 self.saved.push((copy, self.mirror.now));
+            } else if self.records[operation.0].restored.is_some() {
+                // The servers have undone the backup after they confirmed it; what they were restored from has the data.
             } else if self.data.is_store_small {
                 self.records[operation.0].is_unsaved = true;
             } else {

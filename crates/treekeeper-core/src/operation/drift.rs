@@ -63,9 +63,7 @@ impl Operation {
         let warning = format!(
             "on_drift = \"{mode}\" does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
         );
-        if !self.receipt.warnings.contains(&warning) {
-            self.receipt.warnings.push(warning);
-        }
+        self.receipt.warn_once(warning);
     }
 
     /// Returns why a plan may not be applied under `on_drift = "refuse"`.

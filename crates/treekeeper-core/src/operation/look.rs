@@ -220,9 +220,7 @@ impl Operation {
         let written = plan.changes.iter().filter(|change| change.data().is_some());
         let (written, secrets) = (written.map(Change::path), &self.context.secrets);
         for warning in self.files.validated.warnings(desired, written, secrets) {
-            if !self.receipt.warnings.contains(&warning) {
-                self.receipt.warnings.push(warning);
-            }
+            self.receipt.warn_once(warning);
         }
     }
 

@@ -183,3 +183,12 @@ pub struct Receipt {
     /// Notes about hosts that are missing, to be written each by itself: a refused sync writes nothing else.
     pub missed: Vec<Op>,
 }
+
+impl Receipt {
+    /// Adds a warning unless an earlier plan of the same operation has added it.
+    pub(super) fn warn_once(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+}

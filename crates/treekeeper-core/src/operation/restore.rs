@@ -47,8 +47,8 @@ impl Operation {
              treekeeper; add them again with `setAcl`",
             listed(&masked, NAMED_MAX)
         );
-        if !masked.is_empty() && !self.receipt.warnings.contains(&warning) {
-            self.receipt.warnings.push(warning);
+        if !masked.is_empty() {
+            self.receipt.warn_once(warning);
         }
     }
 }

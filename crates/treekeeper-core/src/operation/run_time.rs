@@ -28,9 +28,7 @@ impl Operation {
             let state = self.cluster.state.state();
             if state.is_some_and(|state| state.roots.contains(root)) {
                 let warning = format!("a tree file owns {shown}, but running systems write to {data}");
-                if !self.receipt.warnings.contains(&warning) {
-                    self.receipt.warnings.push(warning);
-                }
+                self.receipt.warn_once(warning);
                 continue;
             }
             let message = format!(

@@ -226,9 +226,7 @@ impl Operation {
             self.files.digest = Some(digest);
         }
         for warning in desired.mounted.iter().flat_map(|mounted| &mounted.warnings) {
-            if !self.receipt.warnings.contains(warning) {
-                self.receipt.warnings.push(warning.clone());
-            }
+            self.receipt.warn_once(warning.clone());
         }
         self.files.desired = Some(Arc::new(desired));
         if let Some(failure) = self

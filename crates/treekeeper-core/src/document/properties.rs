@@ -2,7 +2,8 @@
 
 use super::SyntaxError;
 
-const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+/// The only characters that Java takes for white space.
+pub(crate) const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
 /// A key and its value, without escapes; places are byte offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,12 +7,11 @@ use std::ops::Range;
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
 use crate::code::Code;
+use crate::document::latin1;
+use crate::document::properties::BLANKS;
 use crate::model::Separator;
 use crate::model::text_file::text_start;
 use crate::treefile::is_conflict_marker;
-
-/// The only characters that Java takes for white space.
-const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
 /// A line of the file without its end.
 struct Line<'a> {
@@ -86,7 +85,7 @@ fn lines(bytes: &[u8]) -> Vec<Line<'_>> {
         start += line.len() + 1;
         let text = match is_utf8 {
             true => String::from_utf8_lossy(&bytes[body]),
-            false => bytes[body].iter().map(|byte| char::from(*byte)).collect(),
+            false => latin1(&bytes[body]).into(),
         };
         Line { text, at }
     };

@@ -46,8 +46,7 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
 /// Too many pauses; NoAuth, a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = Timestamp::now();
-    let before = pauses(session).await?;
-    update(session, |kept| kept.with(pause.clone(), now)).await?;
+    let before = update(session, |kept| kept.with(pause.clone(), now)).await?;
     if pause.hold.until().is_some_and(|until| until <= now) {
         let left = before.with(pause.clone(), now);
         if let Some(wider) = left.lasting(now).find(|other| other.hold.covers(&pause.hold)) {
@@ -60,11 +59,11 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
     Ok(pause.reported_at(now))
 }
 
-/// Replaces the pauses by what `change` makes of them.
+/// Replaces the pauses by what `change` makes of them, and returns the replaced ones.
 ///
 /// # Errors
 /// See [`pause`].
-pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Result<(), Problem> {
+pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Result<Pauses, Problem> {
     for _ in 0..TRIES_MAX {
         let found = zk::read_own(session, PAUSES_PATH).await?;
         let (kept, version) = match &found {
@@ -81,7 +80,7 @@ pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Re
             None => zk::create_own(session, PAUSES_PATH, &data).await?,
         };
         if is_written {
-            return Ok(());
+            return Ok(kept);
         }
     }
     Err(Problem::busy(format!(

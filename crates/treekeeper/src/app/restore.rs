@@ -118,5 +118,6 @@ pub fn is_untouched(receipt: &Receipt) -> bool {
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn resume_healing(session: &Session, pause: &Pause) -> Result<(), Problem> {
-    pause::update(session, |pauses| pauses.without(pause)).await
+    pause::update(session, |pauses| pauses.without(pause)).await?;
+    Ok(())
 }

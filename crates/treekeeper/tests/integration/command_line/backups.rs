@@ -192,8 +192,8 @@ fn a_command_goes_on_without_a_backup_and_says_so() {
     scene.said(&["restore", "2"]);
 }
 
-#[test]
-fn a_backup_has_the_acl_of_its_original() {
+/// Returns a synced scene whose further commands authenticate as `ada`.
+fn synced_and_logged_in() -> Scene {
     let scene = Scene::synced(&FILES);
     let secret = scene
         .treekeeper
@@ -201,6 +201,12 @@ fn a_backup_has_the_acl_of_its_original() {
         .display()
         .to_string();
     scene.configure(&format!("[auth]\ndigest = {{ file = {secret:?} }}\n"));
+    scene
+}
+
+#[test]
+fn a_backup_has_the_acl_of_its_original() {
+    let scene = synced_and_logged_in();
     let ada = OtherClient::with(with_digest(&scene.connect, "ada:secret"));
     wait(ada.client().create(
         "/app/private",
@@ -272,13 +278,7 @@ fn a_partial_restore_keeps_the_rest_and_brings_absent_parents_back() {
 
 #[test]
 fn an_acl_that_cannot_be_restored_is_warned_of() {
-    let scene = Scene::synced(&FILES);
-    let secret = scene
-        .treekeeper
-        .file("digest", "ada:secret")
-        .display()
-        .to_string();
-    scene.configure(&format!("[auth]\ndigest = {{ file = {secret:?} }}\n"));
+    let scene = synced_and_logged_in();
     let acl = [
         Acl::anyone(Permissions::READ),
         Acl::new(Permissions::ALL, "digest", "solr:hash"),

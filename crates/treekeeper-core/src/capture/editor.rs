@@ -15,7 +15,7 @@ use crate::treefile::FileTree;
 #[derive(Clone, Debug)]
 pub struct Drifted {
     pub path: ZnodePath,
-    /// What a repair would write; `None` if it would delete the znode.
+    /// The data in the deployed commit; `None` if that commit lacks the znode.
     pub deployed: Option<SharedBytes>,
     /// `None` if the znode is missing.
     pub live: Option<SharedBytes>,
@@ -63,7 +63,7 @@ pub(super) struct Editor<'a> {
     pub trees: Vec<FileTree>,
     /// The files that were written since.
     pub stale: BTreeSet<String>,
-    /// What the current change has replaced, in order.
+    /// The previous content of each file that the current change wrote, in order.
     replaced: Vec<(String, Option<SharedBytes>)>,
 }
 

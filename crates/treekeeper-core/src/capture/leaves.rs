@@ -13,7 +13,7 @@ use crate::model::{SharedBytes, ZnodePath};
 /// The most definitions of one key, in all layers and documents, that are removed.
 const DEFINITIONS_MAX: usize = 32;
 
-/// What is tried with a key, in this order.
+/// The edits of a key, in the order in which they are tried.
 #[derive(Clone, Copy)]
 enum Edit<'a> {
     Replace(&'a str),

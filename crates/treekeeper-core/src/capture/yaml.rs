@@ -27,7 +27,7 @@ struct Place<'a, 'k> {
     /// The collections that lead to it, each with the index of the entry.
     chain: Vec<(&'a Node, usize)>,
     node: &'a Node,
-    /// What is left of the key's path.
+    /// The remainder of the key's path.
     rest: &'k str,
 }
 

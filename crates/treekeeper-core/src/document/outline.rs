@@ -24,7 +24,7 @@ pub struct Node {
     pub is_string: bool,
 }
 
-/// What a node is.
+/// The type and content of a node.
 #[derive(Clone, Debug)]
 pub enum Kind {
     Scalar(String, ScalarStyle),

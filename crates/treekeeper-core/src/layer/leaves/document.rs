@@ -50,7 +50,7 @@ enum Value {
     Map(Vec<(usize, usize)>),
 }
 
-/// What a node holds when its aliases are expanded.
+/// The size of a node with its aliases expanded.
 #[derive(Clone, Copy, Default)]
 struct Size {
     /// Keys, values, maps and lists.

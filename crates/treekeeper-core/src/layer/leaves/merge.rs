@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::{Fault, Leaf, property_name};
 
-/// What the parts after the current one define.
+/// The keys of the documents or layers after the current one.
 #[derive(Default)]
 struct Later {
     names: HashSet<String>,

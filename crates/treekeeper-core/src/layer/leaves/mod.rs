@@ -29,7 +29,7 @@ use crate::treefile::{Diagnostic, SourceFile};
 /// The most that is said about one file.
 const DIAGNOSTICS_MAX: usize = 100;
 
-/// What a file of keys defines, after its documents are merged.
+/// The keys of a file, with its documents merged.
 #[derive(Clone, Debug)]
 pub struct Leaves {
     /// The file that places refer to: see [`SourceFile::readable`].

@@ -41,6 +41,14 @@ groups:
         annotations:
           summary: Nothing has succeeded for ten minutes
           description: "`treekeeper status` and the log say what fails."
+      - alert: TreekeeperStateUnknown
+        expr: min without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state="unknown"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No replica can read or compare the cluster
+          description: "`treekeeper status --server URL` says what fails."
       - alert: TreekeeperHostFailed
         expr: max without (instance, pod) (treekeeper_hosts{state="failed"}) > 0
         for: 5m

@@ -55,11 +55,15 @@ pub enum Action {
     Force,
     /// Healing znodes that others change back after every heal.
     Heal,
+    /// Restoring a backup.
+    Restore,
+    /// Draining or removing a host, so that syncs no longer wait for it.
+    Drain,
 }
 
 impl Action {
     /// Every action.
-    pub const ALL: [Action; 10] = [
+    pub const ALL: [Action; 12] = [
         Action::Read,
         Action::Sync,
         Action::Pause,
@@ -70,6 +74,8 @@ impl Action {
         Action::Unpin,
         Action::Force,
         Action::Heal,
+        Action::Restore,
+        Action::Drain,
     ];
 
     /// Returns the least role that may do it: what makes hosts hold needs less than what makes them continue.
@@ -77,7 +83,13 @@ impl Action {
         match self {
             Action::Read => Role::Viewer,
             Action::Sync | Action::Pause | Action::Stop | Action::Abort => Role::Operator,
-            Action::Resume | Action::Rollback | Action::Unpin | Action::Force | Action::Heal => Role::Admin,
+            Action::Resume
+            | Action::Rollback
+            | Action::Unpin
+            | Action::Force
+            | Action::Heal
+            | Action::Restore
+            | Action::Drain => Role::Admin,
         }
     }
 }
@@ -301,6 +313,8 @@ mod tests {
         Unpin: admin
         Force: admin
         Heal: admin
+        Restore: admin
+        Drain: admin
         ");
         let denied = judge(Some(&holder("ada", Role::Viewer)), Action::Stop, &tokens).unwrap_err();
         insta::assert_snapshot!(denied, @"ada is viewer, and this needs operator");

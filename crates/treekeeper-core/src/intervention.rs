@@ -12,6 +12,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::code::Code;
+use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, Pin, StateReading};
 use crate::model::remedy::{Again, Fix};
 use crate::model::{ClusterVersion, Revision, Value, ZnodePath, printable};
@@ -109,6 +110,8 @@ pub enum Ending {
         is_applying: bool,
         /// The commit that the tree is at, if it is another one.
         tree_at: Option<Revision>,
+        /// The failed deploy that hosts now repeat.
+        failed: Option<FailedDeploy>,
     },
     /// The stop is lifted, and hosts hold: the version that was named is not that of the tree.
     Held {

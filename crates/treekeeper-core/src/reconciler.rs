@@ -9,14 +9,14 @@ pub mod election;
 mod heals;
 mod pace;
 pub mod requests;
+mod schedule;
 
 use std::time::Duration;
 
 pub use heals::{Bounds, HEALS_PATH, Heals, Verdict};
+pub use pace::Moment;
 use pace::{Allowance, Chance, Due, Hooks};
-
-/// Time since the daemon started, by a clock that never jumps.
-pub type Moment = Duration;
+pub use schedule::{Drift, Holds, Role, Schedule, Syncing};
 
 /// The shortest time between two looks at what others write: the first after a silence is answered at once, and those
 /// behind it together.
@@ -30,85 +30,6 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 const JOIN_MAX: Duration = Duration::from_secs(10);
 /// How long the daemon may be without success before it says so.
 const STALLED_AFTER: Duration = Duration::from_secs(600);
-
-/// What the daemon does by itself, and how often.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Schedule {
-    /// Whether new commits are deployed or only planned.
-    pub syncing: Syncing,
-    /// Whether the tree is compared with the deployed commit.
-    pub drift: Drift,
-    /// How often git is asked, give or take a tenth.
-    pub poll: Duration,
-    /// How often the tree is compared, give or take a tenth.
-    pub rescan: Duration,
-    /// How long git may be silent before nothing is healed any more: somebody may have meant the change.
-    pub stale_max: Duration,
-}
-
-impl Default for Schedule {
-    fn default() -> Schedule {
-        Schedule {
-            syncing: Syncing::Auto,
-            drift: Drift::Report,
-            poll: Duration::from_secs(60),
-            rescan: Duration::from_secs(900),
-            stale_max: Duration::from_secs(900),
-        }
-    }
-}
-
-/// What happens to a new commit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Syncing {
-    /// It is deployed.
-    #[default]
-    Auto,
-    /// It is planned; a person deploys it.
-    Manual,
-}
-
-/// What happens to changes that others make to the tree.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Drift {
-    /// Nobody looks for them.
-    Off,
-    /// They are reported.
-    #[default]
-    Report,
-    /// They are reverted.
-    Heal,
-}
-
-/// What a replica may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// It deploys, heals and carries out orders.
-    Leader,
-    /// It looks and reports, and writes nothing to the tree.
-    Standby,
-}
-
-/// What people hold, and until when.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Holds {
-    /// Whether the hosts are held: whatever is written to the tree would end that, so a person must.
-    pub hosts: bool,
-    /// The deployment of new commits.
-    pub syncing: Option<Moment>,
-    /// All healing.
-    pub healing: Option<Moment>,
-}
-
-impl Holds {
-    fn is_syncing_held(&self) -> bool {
-        self.hosts || self.syncing.is_some()
-    }
-
-    fn is_healing_held(&self) -> bool {
-        self.hosts || self.healing.is_some()
-    }
-}
 
 /// Something that the daemon has learnt. It may come at any time, also while work runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,6 +58,8 @@ pub enum Event {
     Rescheduled(Schedule),
     /// The tree is to be compared by then.
     CompareBy(Moment),
+    /// The newest commit is to be looked at by then.
+    LookBy(Moment),
 }
 
 /// Something to do now; nothing else begins before it has ended.
@@ -197,6 +120,15 @@ pub enum Ending {
     Aborted,
 }
 
+/// Whether the last comparison and the watches together account for every write to the tree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verified {
+    No,
+    /// The comparison that runs will, if it succeeds.
+    Comparing,
+    Yes,
+}
+
 /// What the daemon knows of its own work.
 #[derive(Clone, Debug)]
 pub struct Reconciler {
@@ -212,6 +144,7 @@ pub struct Reconciler {
     join_at: Moment,
     look: Due,
     comparison: Due,
+    verified: Verified,
     /// When to look at what others have written, if they have.
     glance_at: Option<Moment>,
     /// When that last began or ended.
@@ -242,6 +175,7 @@ impl Reconciler {
             join_at: now,
             look: Due::new(now),
             comparison: Due::new(now),
+            verified: Verified::No,
             glance_at: None,
             glanced: now,
             hooks: Hooks::default(),
@@ -278,11 +212,20 @@ impl Reconciler {
                 self.holds = holds;
             }
             Event::Rescheduled(schedule) => {
+                if !self.is_comparing() {
+                    self.verified = Verified::No;
+                }
                 self.schedule = schedule;
                 self.look.ask(now);
                 self.comparison.ask(now);
             }
-            Event::CompareBy(at) => self.comparison.ask(at),
+            Event::CompareBy(at) => {
+                if at <= now {
+                    self.verified = Verified::No;
+                }
+                self.comparison.ask(at);
+            }
+            Event::LookBy(at) => self.look.ask(at),
         }
     }
 
@@ -294,6 +237,9 @@ impl Reconciler {
         }
         if begins || self.role.is_none() {
             self.comparison.ask(now);
+        }
+        if self.role.is_none() {
+            self.verified = Verified::No;
         }
         self.role = Some(role);
         self.has_led = role == Role::Leader;
@@ -311,11 +257,16 @@ impl Reconciler {
                 self.glanced = now;
                 if ending == Ending::Failed {
                     // What was written is not known any more.
+                    self.verified = Verified::No;
                     let soon = self.chance.about(self.schedule.poll);
                     self.comparison.ask(now + soon);
                 }
             }
             Work::Compare | Work::Heal => {
+                if self.verified == Verified::Comparing {
+                    let is_done = !matches!(ending, Ending::Failed | Ending::Aborted);
+                    self.verified = if is_done { Verified::Yes } else { Verified::No };
+                }
                 let pause = match ending {
                     Ending::Failed => self.schedule.poll,
                     _ => self.schedule.rescan,
@@ -357,8 +308,8 @@ impl Reconciler {
         let poll = self.chance.about(self.schedule.poll);
         let pause = match ending {
             Ending::Succeeded | Ending::Rejected | Ending::Aborted => poll,
-            Ending::Blocked => self.retry_pause().min(poll),
-            Ending::Failed => self.retry_pause(),
+            // Never longer than a poll: the next commit may be the fix.
+            Ending::Blocked | Ending::Failed => self.retry_pause().min(poll),
         };
         self.look.schedule(now + pause);
     }
@@ -393,7 +344,12 @@ impl Reconciler {
         // What happens from now on makes one more look, or comparison.
         match work {
             Work::Deploy | Work::Plan => self.look.begin(),
-            Work::Compare | Work::Heal => self.comparison.begin(),
+            Work::Compare | Work::Heal => {
+                self.comparison.begin();
+                if self.verified == Verified::No {
+                    self.verified = Verified::Comparing;
+                }
+            }
             _ => {}
         }
         if work == Work::Forward || (work.is_look() && role == Role::Leader) {
@@ -410,6 +366,11 @@ impl Reconciler {
     /// Returns whether the tree is compared with the deployed commit at all.
     pub fn is_comparing(&self) -> bool {
         self.schedule.drift != Drift::Off
+    }
+
+    /// Returns whether the tree may have changed unseen, so that it must be compared before anybody calls it in sync.
+    pub fn is_unverified(&self) -> bool {
+        self.is_comparing() && self.verified != Verified::Yes
     }
 
     /// Returns the role; `None` without a session.

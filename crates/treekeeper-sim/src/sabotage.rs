@@ -90,6 +90,8 @@ pub enum Bug {
     OvertakenRetried,
     /// A daemon publishes the cluster as it was when it was first read.
     StaleStatus,
+    /// A daemon says that the tree is in sync as of its last reading, although writes wait to be compared.
+    InSyncUnverified,
     /// A daemon keeps the session of a lock that it has released, although a backup has brought the lock back.
     OldLockKept,
     /// A daemon on standby takes itself for the leader, and deploys and notifies beside the other one.
@@ -106,7 +108,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug; each must be found.
-    pub const ALL: [Bug; 40] = [
+    pub const ALL: [Bug; 41] = [
         Bug::NoFence,
         Bug::NoHostsCheck,
         Bug::VersionFirst,
@@ -141,6 +143,7 @@ impl Bug {
         Bug::HealsNotInherited,
         Bug::OvertakenRetried,
         Bug::StaleStatus,
+        Bug::InSyncUnverified,
         Bug::OldLockKept,
         Bug::TwoLeaders,
         Bug::TreeKept,

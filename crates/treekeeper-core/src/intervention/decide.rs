@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::{Command, Ending, Refusal};
+use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StateReading, StopNote};
 use crate::model::{
     ClusterVersion, DataVersion, Properties, Revision, Text, Value, ZnodePath, encode, json_value, utc,
@@ -27,10 +28,17 @@ pub(super) enum Decision {
     },
 }
 
+/// Why a cluster is stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    Operator,
+    FailedDeploy,
+}
+
 /// Decides what a command does to the cluster as it was read.
 pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &ClusterReading) -> Decision {
     match command {
-        Command::Stop { reason } => stop(cluster, by, at, reason.as_deref()),
+        Command::Stop { reason } => stop(cluster, by, at, reason.as_deref(), Cause::Operator),
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
         Command::Pause => pause(cluster),
         Command::Unpin => unpin(cluster),
@@ -46,7 +54,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
             if named != Some(version) {
                 return Decision::End(Ending::Refused(Refusal::Overtaken));
             }
-            let mut decision = stop(cluster, by, at, Some(reason));
+            let mut decision = stop(cluster, by, at, Some(reason), Cause::FailedDeploy);
             if let Decision::Write { ops, .. } = &mut decision {
                 ops.insert(0, Op::Check(host.clone(), DataVersion::ANY));
             }
@@ -74,7 +82,7 @@ fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
 }
 
 /// A second stop may add a reason, but who began and what to go back to stays; without a reason it writes nothing.
-fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>) -> Decision {
+fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>, cause: Cause) -> Decision {
     let already = is_stopped(cluster);
     let mut state = state_of(cluster);
     let ending = Ending::Stopped {
@@ -90,7 +98,9 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>)
         return Decision::End(ending);
     }
     if let Some(state) = &mut state {
-        state.stop = Some(note(cluster, by, at, already, reason));
+        let mut note = note(cluster, by, at, already, reason);
+        note.is_failure |= cause == Cause::FailedDeploy;
+        state.stop = Some(note);
     }
     write(cluster, Some(Value::Null), state, ending)
 }
@@ -119,6 +129,7 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, already: bool, reason
             at: utc(at),
             replaced: version_json(cluster).filter(|_| !already),
             hosts_data_version,
+            is_failure: false,
         },
     }
 }
@@ -155,6 +166,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         return write(cluster, held, state, Ending::Held { wanted, tree_at });
     }
     let ending = Ending::Resumed {
+        failed: FailedDeploy::of(cluster).filter(|failed| resumed.is(&failed.commit)),
         is_applying: cluster.state.is_applying(),
         tree_at,
         version: resumed,

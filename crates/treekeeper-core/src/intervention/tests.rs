@@ -40,6 +40,7 @@ impl Cluster {
         self.hosts = Some(("null", data_version));
         if let Some(state) = &mut self.state {
             state.stop = Some(StopNote {
+                is_failure: false,
                 reason: Some("fire".to_owned()),
                 by: by.to_owned(),
                 at: AT.to_owned(),

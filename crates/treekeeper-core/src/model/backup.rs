@@ -11,7 +11,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::acl::Acl;
-use super::{Ownership, SharedBytes, ZnodePath, history};
+use super::{SharedBytes, ZnodePath, history};
 
 /// The parent of all parts.
 pub const BACKUPS_PATH: &str = "/treekeeper/backups";
@@ -24,11 +24,6 @@ const INDEX_SCHEMA: u32 = 1;
 /// The beginning of a data part, so that no reader takes it for properties.
 const MAGIC: &[u8] = b"backup\n";
 const INDEX_SUFFIX: &str = "-index";
-
-/// Returns what keeps a reader out of the backups.
-pub fn unread_backups() -> Ownership {
-    Ownership::ignoring(BACKUPS_PATH)
-}
 
 /// Returns whether a znode is a part of a backup, also of a cluster in a chroot below.
 pub fn is_backup(path: &ZnodePath) -> bool {

@@ -46,7 +46,7 @@ impl Bump {
 }
 
 /// What a sync does with drift.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnDrift {
     /// It makes the entire tree match the commit.

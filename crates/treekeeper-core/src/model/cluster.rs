@@ -24,7 +24,7 @@ pub use roots::RootNames;
 pub use state::{
     ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateReading,
 };
-pub use stop::{ERRORS_SHOWN_MAX, FailingHost, StopNote};
+pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote};
 
 /// Above everything that is treekeeper's own.
 pub const OWN_PATH: &str = "/treekeeper";

@@ -3,6 +3,7 @@
 //! Floor 0. Nothing here decides anything; no room above is imported.
 
 pub mod acl;
+pub mod audit;
 pub mod backup;
 mod choices;
 pub mod cluster;

@@ -189,9 +189,9 @@ impl Ownership {
     }
 
     /// Returns the set that ignores what one of our own globs matches.
-    pub fn ignoring(glob: &'static str) -> Ownership {
-        let rule = OwnershipRule::parse(glob, Share::Ignore, RuleSource::Configuration);
-        Ownership::new(rule.into_iter().collect())
+    pub fn ignoring(globs: &[&'static str]) -> Ownership {
+        let rule = |glob: &&str| OwnershipRule::parse(glob, Share::Ignore, RuleSource::Configuration);
+        Ownership::new(globs.iter().flat_map(rule).collect())
     }
 
     /// Returns the rules, in the order in which they were given.

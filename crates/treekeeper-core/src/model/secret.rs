@@ -6,6 +6,7 @@ pub mod first_release;
 mod keys;
 mod masked;
 mod names;
+mod neighbors;
 mod shapes;
 mod siblings;
 #[cfg(test)]
@@ -16,6 +17,7 @@ use std::ops::Range;
 
 pub use masked::{has_secrets, mask_tree, masked_data};
 pub use names::{holds_secrets, looks_secret};
+pub use neighbors::Neighbors;
 pub use siblings::{is_one_of, items_behind_options, keys_beside, names_others};
 
 use super::ZnodePath;
@@ -39,8 +41,53 @@ pub fn secrets_in(text: &str, extra: &[String]) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     shapes::find(text, &mut found);
     keys::find(text, extra, &mut found);
+    if text.contains('\0') {
+        found.extend(in_wide_text(text, extra));
+    }
     found.retain(|range| !range.is_empty());
     apart(found)
+}
+
+/// Returns the secrets of a text without its NUL characters, as in UTF-16 that is read byte by byte.
+fn in_wide_text(text: &str, extra: &[String]) -> Vec<Range<usize>> {
+    let places: Vec<usize> = (0..text.len())
+        .filter(|place| text.as_bytes()[*place] != 0)
+        .collect();
+    let found = secrets_in(&text.replace('\0', ""), extra).into_iter();
+    found
+        .map(|range| places[range.start]..places[range.end - 1] + 1)
+        .collect()
+}
+
+/// Returns `bytes`, which need not be UTF-8, with `substitute` of each secret in its place.
+pub fn bytes_without_secrets<'a>(
+    bytes: &'a [u8],
+    extra: &[String],
+    substitute: impl Fn(&[u8]) -> String,
+) -> Cow<'a, [u8]> {
+    // One character for each invalid byte keeps the offsets.
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|_| '_'));
+    }
+    // A byte order mark must not become part of the first key.
+    let skipped = text.len() - text.trim_start_matches('_').len();
+    let found = secrets_in(&text[skipped..], extra);
+    if found.is_empty() {
+        return Cow::Borrowed(bytes);
+    }
+    let (mut out, mut end) = (Vec::with_capacity(bytes.len()), 0);
+    for range in found
+        .into_iter()
+        .map(|range| range.start + skipped..range.end + skipped)
+    {
+        out.extend(&bytes[end..range.start]);
+        end = range.end;
+        out.extend(substitute(&bytes[range]).as_bytes());
+    }
+    out.extend(&bytes[end..]);
+    Cow::Owned(out)
 }
 
 /// Returns ranges in order, with those that touch or overlap as one.

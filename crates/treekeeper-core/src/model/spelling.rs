@@ -31,7 +31,7 @@ pub fn utc(time: Timestamp) -> String {
 
 /// Returns a word as a shell takes it: in quotes, unless it needs none.
 pub fn shell_word(word: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-".contains(character);
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-:".contains(character);
     match !word.is_empty() && word.chars().all(is_plain) {
         true => word.to_owned(),
         false => format!("'{}'", word.replace('\'', r"'\''")),

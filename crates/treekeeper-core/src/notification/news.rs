@@ -125,13 +125,13 @@ fn lasting(report: &DaemonReport, now: Timestamp) -> [(Event, Option<bool>, Stri
         "Something changes {} back after every heal.",
         listed(&report.contested, NAMED_MAX)
     );
-    // A state that is asked before hides whether it is stalled.
     let stalled = match report.state {
-        Condition::Stalled => Some(true),
         Condition::Stopped | Condition::Paused | Condition::Applying | Condition::Blocked => None,
-        _ => Some(false),
+        Condition::Unknown => Some(report.is_stalled),
+        state => Some(state == Condition::Stalled),
     };
-    let is_stopped = report.state == Condition::Stopped;
+    // Losing ZooKeeper does not end a stop.
+    let is_stopped = report.state == Condition::Stopped || report.is_stopped;
     let since = report.git_stale_since.as_deref().unwrap_or_default();
     let is_git_stale = since
         .parse::<Timestamp>()

@@ -3,8 +3,10 @@
 use super::*;
 use crate::operation::Timestamp;
 use crate::plan::Counts;
-use crate::report::daemon::{Condition, DaemonReport, Known};
+use crate::report::daemon::{Condition, DaemonReport};
 use crate::report::drift::Drift;
+use crate::report::hosts::HostState;
+use crate::report::known::Known;
 use crate::report::status::HostReport;
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
@@ -32,6 +34,11 @@ fn host(name: &str, behind: bool, error: Option<&str>) -> HostReport {
         name: name.to_owned(),
         version: None,
         behind,
+        state: if behind {
+            HostState::Behind
+        } else {
+            HostState::Converged
+        },
         error: error.map(str::to_owned),
     }
 }

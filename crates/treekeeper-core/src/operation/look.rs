@@ -114,6 +114,7 @@ impl Operation {
         if let Some(redaction) = &self.redaction {
             plan = clear(plan, self.desired(), redaction);
         }
+        plan.note_neighbors(live, self.files.desired.as_deref());
         plan.protected = plan::protected(&plan, &protections);
         if !plan.denied.is_empty() {
             return self.fail(denial::unread(&plan.denied));

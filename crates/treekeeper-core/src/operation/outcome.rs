@@ -3,11 +3,14 @@
 //! The words of [`Event`] are a contract (docs/migration.md, "Log lines"); colours and prefixes are the
 //! command line's business.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use super::{Backup, CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
 use crate::gate::Blocker;
+use crate::model::RootScope;
+use crate::model::cluster::ClusterState;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::saved::Base;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
@@ -140,6 +143,8 @@ impl Outcome {
 /// What is left to say when an operation is over.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
+    /// The roots of the commit's tree, once its files were read.
+    pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     pub outcome: Outcome,
     /// The commit, once it was resolved.
     pub revision: Option<Revision>,
@@ -190,5 +195,28 @@ impl Receipt {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }
+    }
+}
+
+impl Receipt {
+    /// Returns the plan that was applied after reading the tree; a commit with the deployed tree is noted without that.
+    pub fn synced_plan(&self) -> Option<&Plan> {
+        let plan = self
+            .plan
+            .as_deref()
+            .filter(|_| matches!(self.outcome, Outcome::Applied))?;
+        (self.stays_at.is_none() || !plan.is_empty()).then_some(plan)
+    }
+
+    /// Returns the roots that can drift although `state` does not list them: those of overlays, or of another syncer's deployment.
+    pub fn unlisted_roots(&self, state: Option<&ClusterState>) -> Vec<String> {
+        let roots = self.roots.keys().map(|root| &**root);
+        if state.is_some_and(|state| state.roots.iter().map(String::as_str).eq(roots.clone())) {
+            return Vec::new();
+        }
+        let is_unlisted = |root: &&str| {
+            self.roots[*root] != RootScope::Trim || state.is_none_or(|state| !state.roots.contains(*root))
+        };
+        roots.filter(is_unlisted).map(str::to_owned).collect()
     }
 }

@@ -218,6 +218,7 @@ impl Operation {
     /// Takes the desired tree of files without errors.
     pub(super) fn files_read(&mut self, names: Arc<[String]>, desired: DesiredTree) -> Request {
         self.files.names = names;
+        self.receipt.roots = Arc::clone(&desired.roots);
         if self.options.mode == Mode::Apply || self.options.bump == Bump::Tree {
             let digest = match &mut self.memory {
                 Some(memory) => memory.tree_digest(&desired),

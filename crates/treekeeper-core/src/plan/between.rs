@@ -18,5 +18,7 @@ pub fn between(before: Option<DesiredTree>, after: &DesiredTree) -> Plan {
         deployed_roots,
         ..DiffOptions::default()
     };
-    diff(after, &tree, &options)
+    let mut plan = diff(after, &tree, &options);
+    plan.note_neighbors(&tree, Some(after));
+    plan
 }

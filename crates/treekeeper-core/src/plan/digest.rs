@@ -21,7 +21,7 @@ pub fn digest(plan: &Plan, secrets: Secrets<'_>) -> String {
         Change::Set { path, data, .. } => ("set", path, Some(&data[..])),
         Change::Delete { path, .. } => ("delete", path, None),
     });
-    hashed(lines, secrets)
+    hashed(plan, lines, secrets)
 }
 
 /// Returns the digest of the plan that would undo `plan`, which was made against `live`.
@@ -34,7 +34,7 @@ pub fn inverse_digest(plan: &Plan, live: &LiveTree, secrets: Secrets<'_>) -> Str
             ("create", path, Some(live.unwrap_or_default()))
         }
     });
-    hashed(lines, secrets)
+    hashed(plan, lines, secrets)
 }
 
 /// The action, the path, and the data that it leaves.
@@ -47,10 +47,10 @@ fn sorted(plan: &Plan) -> Vec<&Change> {
     changes
 }
 
-fn hashed<'a>(lines: impl Iterator<Item = Line<'a>>, secrets: Secrets<'_>) -> String {
+fn hashed<'a>(plan: &Plan, lines: impl Iterator<Item = Line<'a>>, secrets: Secrets<'_>) -> String {
     let mut hasher = Sha256::new();
     for line in lines {
-        hasher.update(spelled(line, secrets).as_bytes());
+        hasher.update(spelled(line, plan.secrets_at(line.1, secrets)).as_bytes());
     }
     hexadecimal(&hasher.finalize())
 }
@@ -59,7 +59,6 @@ fn spelled((action, path, data): Line<'_>, secrets: Secrets<'_>) -> String {
     let mut out = format!("{{\"action\":\"{action}\",\"path\":");
     // Writing to a string never fails.
     let _ = string(&mut out, path.as_str());
-    let secrets = secrets.at(path);
     if let Some(data) = data {
         out.push_str(",\"properties\":{");
         let properties = decode(data).into_properties();

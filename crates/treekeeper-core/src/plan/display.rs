@@ -62,9 +62,9 @@ impl Default for DisplayOptions<'_> {
 }
 
 impl<'a> DisplayOptions<'a> {
-    fn properties_at(&self, path: &ZnodePath) -> PropertyView<'a> {
+    fn properties(&self, secrets: Secrets<'a>) -> PropertyView<'a> {
         PropertyView {
-            secrets: self.secrets.at(path),
+            secrets,
             width: self.value_width,
         }
     }
@@ -101,14 +101,14 @@ pub fn write_plan(
 }
 
 /// Returns the lines of the change at this place of a plan.
-pub fn change_lines(place: usize, change: &Change, options: &DisplayOptions<'_>) -> Vec<(Colour, String)> {
+pub fn change_lines(plan: &Plan, place: usize, options: &DisplayOptions<'_>) -> Vec<(Colour, String)> {
     let mut lines = Vec::new();
     let mut display = Display {
         out: &mut lines,
         options,
     };
     // A list takes every line.
-    let _ = display.change(place, change, None);
+    let _ = display.change(plan, place, None);
     lines
 }
 
@@ -122,9 +122,17 @@ pub fn rest_lines(plan: &Plan, options: &DisplayOptions<'_>) -> Vec<(Colour, Str
     let _ = display.rest(plan);
     lines
 }
-/// Returns a property of the znode at `path` as a plan shows it.
-pub fn property_text(path: &ZnodePath, key: &Text, value: &Value, options: &DisplayOptions<'_>) -> String {
-    options.properties_at(path).property(key, value)
+/// Returns a property of the znode at `path` as a plan shows it; `versions` are all its properties, before and after.
+pub fn property_text(
+    path: &ZnodePath,
+    (key, value): (&Text, &Value),
+    versions: &[&[(Text, Value)]],
+    options: &DisplayOptions<'_>,
+) -> String {
+    options
+        .properties(options.secrets.at(path))
+        .among(versions)
+        .property(key, value)
 }
 
 /// Returns which znodes keep their drift, if any do; safe to print.
@@ -283,7 +291,7 @@ impl<S: Sheet> Display<'_, S> {
     /// Writes the changes, or those that come from one origin.
     fn changes(&mut self, plan: &Plan, part: Part<'_>) -> fmt::Result {
         let mut changes = plan.for_reading();
-        changes.try_for_each(|(place, change)| self.change(place, change, part))
+        changes.try_for_each(|(place, _)| self.change(plan, place, part))
     }
 
     /// Writes what stays, and what makes the plan impossible.
@@ -315,7 +323,8 @@ impl<S: Sheet> Display<'_, S> {
         Ok(())
     }
 
-    fn change(&mut self, place: usize, change: &Change, part: Part<'_>) -> fmt::Result {
+    fn change(&mut self, plan: &Plan, place: usize, part: Part<'_>) -> fmt::Result {
+        let change = &plan.changes[place];
         if let Some((origins, part)) = part
             && let Some(origin) = origins.at(place)
             && ![part, Origin::Both].contains(&origin)
@@ -324,7 +333,9 @@ impl<S: Sheet> Display<'_, S> {
         }
         let last_write = self.options.last_writes.get(place).copied().flatten();
         let path = escaped(change.path().as_str()) + &last_write.map(last_write_text).unwrap_or_default();
-        let view = self.options.properties_at(change.path());
+        let view = self
+            .options
+            .properties(plan.secrets_at(change.path(), self.options.secrets));
         match change {
             Change::Create { data, .. } => {
                 self.line(Colour::Green, &format!("+ {path}"))?;

@@ -64,13 +64,19 @@ pub fn write_plan_with(
     if left_out > 0 {
         write!(out, ",\"left_out\":{left_out}")?;
     }
+    write_left_out(out, plan, items_max)?;
     let places: Vec<usize> = (left_out..plan.changes.len()).collect();
     list(out, "changes", &places, |out, place| {
         let last_write = about.last_writes.get(*place).copied().flatten();
         let origin = about.origins.and_then(|origins| origins.at(*place));
         let change = &plan.changes[*place];
         let is_conflict = plan.conflicts.contains(change.path());
-        write_change(out, change, (last_write, origin, is_conflict), secrets)
+        write_change(
+            out,
+            change,
+            (last_write, origin, is_conflict),
+            plan.secrets_at(change.path(), secrets),
+        )
     })?;
     if !plan.left.is_empty() {
         write!(out, ",\n\"drift_kept\":{}", plan.left.len())?;
@@ -95,6 +101,21 @@ pub fn write_plan_with(
         write_obstacle,
     )?;
     out.write_str("}\n")
+}
+
+/// Writes how many items are left out of each list besides the changes.
+fn write_left_out(out: &mut impl Write, plan: &Plan, items_max: usize) -> fmt::Result {
+    let others = [
+        ("kept", plan.left.len()),
+        ("spared", plan.spared.len()),
+        ("orphans", plan.orphans.len()),
+        ("protected", plan.protected.len()),
+        ("obstacles", plan.obstacles.len()),
+    ];
+    for (name, count) in others.into_iter().filter(|(_, count)| *count > items_max) {
+        write!(out, ",\"{name}_left_out\":{}", count - items_max)?;
+    }
+    Ok(())
 }
 
 fn first<T>(items: &[T], items_max: usize) -> &[T] {
@@ -157,7 +178,6 @@ fn write_change(
 ) -> fmt::Result {
     write!(out, "{{\"action\":\"{}\",\"path\":", change.action())?;
     string(out, change.path().as_str())?;
-    let secrets = secrets.at(change.path());
     match change {
         Change::Create { data, .. } => {
             let properties = decode(data).into_properties().into_entries();
@@ -312,7 +332,7 @@ fn write_bytes(out: &mut impl Write, bytes: &[u8], secrets: Secrets<'_>) -> fmt:
         return out.write_str("}");
     }
     out.write_str("{\"hex\":\"")?;
-    for byte in bytes {
+    for byte in &*secrets.bytes(bytes) {
         write!(out, "{byte:02x}")?;
     }
     out.write_str("\"}")

@@ -3,6 +3,12 @@
 //! Making a plan is total and cannot fail; what forbids applying it is data in it, for the gates to judge.
 //! Nothing here writes, waits or reads.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
+use crate::model::secret::Neighbors;
+use crate::model::{DesiredTree, LiveTree};
+
 mod added;
 mod batch;
 mod between;
@@ -85,6 +91,8 @@ pub struct Plan {
     pub left: Vec<Change>,
     /// Znodes that both the commit and somebody else changed; empty where all drift is overwritten.
     pub conflicts: BTreeSet<ZnodePath>,
+    /// What other znodes say about the data of changed ones, for masking.
+    pub neighbors: BTreeMap<ZnodePath, Neighbors>,
 }
 
 /// One write, with what it was planned against.
@@ -289,6 +297,41 @@ impl Plan {
         });
         let deleted = deletes.iter().enumerate().rev();
         written.chain(deleted.map(move |(place, change)| (kept + place, change)))
+    }
+
+    /// Notes the neighbors of the changed znodes, before and after; without `desired`, the changes say what comes after.
+    pub fn note_neighbors(&mut self, live: &LiveTree, desired: Option<&DesiredTree>) {
+        let written = LazyCell::new(|| {
+            let written = self
+                .changes
+                .iter()
+                .filter_map(|change| Some((change.path(), change.data()?)));
+            written.collect::<BTreeMap<_, _>>()
+        });
+        let data_at = |path: &ZnodePath| {
+            let after = match desired {
+                Some(desired) => desired
+                    .tree
+                    .find(path)
+                    .map(|id| &desired.tree.content(id).data[..]),
+                None => written.get(path).copied(),
+            };
+            live.find(path)
+                .map(|id| &live.content(id).data[..])
+                .into_iter()
+                .chain(after)
+        };
+        let found = self
+            .changes
+            .iter()
+            .map(|change| (change.path(), Neighbors::of(change.path(), data_at)));
+        let found = found.filter(|(_, neighbors)| !neighbors.is_empty());
+        self.neighbors = found.map(|(path, neighbors)| (path.clone(), neighbors)).collect();
+    }
+
+    /// Returns how the data of one of its znodes are shown.
+    pub fn secrets_at<'a>(&self, path: &ZnodePath, secrets: Secrets<'a>) -> Secrets<'a> {
+        secrets.at(path).beside(self.neighbors.get(path))
     }
 
     /// Returns whether there is nothing to write.

@@ -293,7 +293,7 @@ impl PropertyView<'_> {
             Value::String(target) if link(key).is_some() => escaped(&target.to_str_lossy()),
             Value::Bytes(bytes) if self.width.is_some() && std::str::from_utf8(bytes).is_err() => {
                 let plural = if bytes.len() == 1 { "" } else { "s" };
-                let hash = hexadecimal(&Sha256::digest(bytes));
+                let hash = hexadecimal(&Sha256::digest(self.secrets.bytes(bytes)));
                 format!("{} byte{plural} (sha256 {}…)", bytes.len(), &hash[..8])
             }
             _ => value_text(key, value, self.secrets),

@@ -5,8 +5,8 @@
 use std::borrow::Cow;
 
 use crate::model::secret::{
-    MASK, is_one_of, is_secret_place, items_behind_options, keys_beside, looks_secret, secrets_in,
-    without_secrets,
+    MASK, Neighbors, bytes_without_secrets, is_one_of, is_secret_place, items_behind_options, keys_beside,
+    looks_secret, secrets_in, without_secrets,
 };
 use crate::model::{HashKey, Text, Value, ZnodePath, write_json};
 
@@ -35,6 +35,28 @@ impl<'a> Secrets<'a> {
             Secrets::Masked(extra) if is_secret_place(path, extra) => Secrets::All(None),
             Secrets::Hashed(extra, key) if is_secret_place(path, extra) => Secrets::All(Some(key)),
             other => other,
+        }
+    }
+
+    /// Returns how the data of a znode with these neighbors are shown.
+    pub fn beside(self, neighbors: Option<&Neighbors>) -> Secrets<'a> {
+        let is_secret = |extra| neighbors.is_some_and(|neighbors| neighbors.name_a_secret(extra));
+        match self {
+            Secrets::Masked(extra) if is_secret(extra) => Secrets::All(None),
+            Secrets::Hashed(extra, key) if is_secret(extra) => Secrets::All(Some(key)),
+            other => other,
+        }
+    }
+
+    /// Returns bytes, which need not be text, with the secrets in them masked.
+    pub(super) fn bytes<'b>(&self, bytes: &'b [u8]) -> Cow<'b, [u8]> {
+        let masked = |secret: &[u8]| self.masked(&Value::Bytes(secret.into()));
+        match self {
+            Secrets::Shown => Cow::Borrowed(bytes),
+            Secrets::All(_) => masked(bytes).into_bytes().into(),
+            Secrets::Masked(extra) | Secrets::Hashed(extra, _) | Secrets::Beside(extra, ..) => {
+                bytes_without_secrets(bytes, extra, masked)
+            }
         }
     }
 

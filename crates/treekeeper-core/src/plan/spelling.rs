@@ -102,7 +102,9 @@ fn write_text(text: &Text, out: &mut String) {
 /// Appends a byte string: characters where it is readable text, escaped bytes otherwise.
 fn write_bytes(bytes: &[u8], secrets: Secrets<'_>, out: &mut String) {
     let readable = std::str::from_utf8(bytes).ok().map(|text| secrets.text(text));
-    let bytes = readable.as_ref().map_or(bytes, |text| text.as_bytes());
+    let bytes = &*readable
+        .as_ref()
+        .map_or_else(|| secrets.bytes(bytes), |text| text.as_bytes().into());
     let readable = readable
         .as_deref()
         .filter(|text| !text.chars().any(|it| !it.is_ascii() && hidden(it)));

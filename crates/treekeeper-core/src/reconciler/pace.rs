@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use super::Moment;
+/// Time since the daemon started, by a clock that never jumps.
+pub type Moment = Duration;
 
 /// How long hooks must be silent before the next one is answered at once again.
 const QUIET: Duration = Duration::from_secs(1);

@@ -3,6 +3,8 @@
 //! The leader forgets each once it is answered. A leader that dies in between leaves it to the next one, which finds the
 //! order's id in the state if it has written anything: what an order writes is written once, whoever dies.
 
+use serde::{Deserialize, Serialize};
+
 use crate::model::order::Order;
 
 /// The parent of the requests.
@@ -24,14 +26,22 @@ const ORDER: &str = "order-";
 pub enum Request {
     /// The branch may have moved.
     Look,
-    /// The operation that ran then is to end.
-    Abort,
+    /// The operation that ran then is to end; a replica of 0.2.0 gives no id.
+    Abort(Option<Identified>),
     /// A person's order, and its id.
     Order(String, Box<Order>),
     /// An order that came to no leader in time.
     Expired(String, Box<Order>),
     /// None of ours.
     Unknown,
+}
+
+/// An order with its id, as it is stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identified {
+    pub id: String,
+    #[serde(flatten)]
+    pub order: Box<Order>,
 }
 
 /// Returns the name of an order's znode.
@@ -44,7 +54,7 @@ impl Request {
     pub fn of(name: &str, data: &[u8], created_ms: i64, leading_since_ms: i64) -> Request {
         match (name, name.strip_prefix(ORDER)) {
             (LOOK, _) => Request::Look,
-            (ABORT, _) => Request::Abort,
+            (ABORT, _) => Request::Abort(serde_json::from_slice(data).ok()),
             (_, None) => Request::Unknown,
             (_, Some(id)) => match serde_json::from_slice(data) {
                 Err(_) => Request::Unknown,
@@ -76,7 +86,7 @@ mod tests {
         let name = order_name("7");
         let of = |name: &str, data: &[u8], created| Request::of(name, data, created, AGE_MAX_MS);
         assert_eq!(of(LOOK, b"", 0), Request::Look);
-        assert_eq!(of(ABORT, b"", 0), Request::Abort);
+        assert_eq!(of(ABORT, b"", 0), Request::Abort(None));
         let boxed = || Box::new(order.clone());
         assert_eq!(of(&name, &data, 0), Request::Order("7".to_owned(), boxed()));
         assert_eq!(of(&name, &data, -1), Request::Expired("7".to_owned(), boxed()));

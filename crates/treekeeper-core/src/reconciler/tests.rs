@@ -85,11 +85,11 @@ fn a_hook_while_work_runs_makes_one_more_look() {
 }
 
 #[test]
-fn failures_are_retried_for_ever_and_more_slowly() {
+fn failures_are_retried_for_ever_and_more_slowly_up_to_the_poll() {
     let looks = looks(&played(Schedule::default(), &[], s(7200), Ending::Failed));
     assert!(looks[1] <= s(1), "{:?}", looks[1]);
     let late: Vec<Duration> = looks.windows(2).skip(12).map(|pair| pair[1] - pair[0]).collect();
-    assert!(late.len() > 20 && late.iter().all(|pause| *pause >= s(150) && *pause <= s(300)));
+    assert!(late.len() > 20 && late.iter().all(|pause| *pause >= s(54) && *pause <= s(66)));
 }
 
 #[test]

@@ -1,12 +1,13 @@
 //! What the daemon publishes: one word for the state of the cluster, and what it is based on.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::counted;
 use super::drift::{Drift, NoDrift};
-use super::ending::Ending;
-use super::hosts::{MissingReport, RolloutReport};
-use super::reply::{OutcomeWord, SCHEMA};
+use super::hosts::{HostState, MissingReport, RolloutReport};
+use super::known::{Busy, Known, Newest};
+use super::recovery::{FailedDeployReport, HoldReport};
+use super::reply::SCHEMA;
 use super::status::{Health, HostReport, StatusReport};
 use super::times::Times;
 use crate::code::Code;
@@ -32,13 +33,13 @@ pub enum Condition {
     Pending,
     /// Others have changed the tree since the commit was deployed.
     Drifted,
-    /// The tree could not be compared with the deployed commit. Without ZooKeeper, it replaces every state but `Stalled`.
+    /// The tree could not be compared with the deployed commit. Without ZooKeeper, it replaces every state.
     Unknown,
     /// Hosts are on their way to the deployed commit.
     Converging,
     /// All is as it should be, and another replica leads.
     Standby,
-    /// Nothing is known yet.
+    /// The first look or a comparison of the tree is still due.
     Observing,
     InSync,
 }
@@ -77,35 +78,6 @@ impl Condition {
             Condition::InSync => "in-sync",
         }
     }
-}
-
-/// What the daemon knows, as it was read last.
-#[derive(Clone, Debug, Default)]
-pub struct Known {
-    /// The cluster, and when it was read; RFC 3339.
-    pub cluster: Option<(StatusReport, String)>,
-    /// How the last look at the newest commit ended.
-    pub look: Option<Ending>,
-    /// Whether nothing has succeeded for so long that a person should know.
-    pub is_stalled: bool,
-    /// How many commits the deployed one is behind the newest.
-    pub behind: Option<usize>,
-    /// Znodes that others change back after every heal.
-    pub contested: Vec<String>,
-    /// Why the last heal was refused or failed.
-    pub heal_failure: Option<String>,
-    /// Why the cluster can't be read now.
-    pub away: Option<String>,
-    /// Whether another replica leads.
-    pub is_standby: bool,
-    /// Who leads; safe to print.
-    pub leader: Option<String>,
-    /// What people hold for a while.
-    pub pauses: Vec<Pause>,
-    /// Since when git has not answered; RFC 3339.
-    pub git_stale_since: Option<String>,
-    /// When the newest commit was first seen; RFC 3339.
-    pub seen_at: Option<String>,
 }
 
 /// A published state: everything in it comes from one reading of the cluster.
@@ -153,13 +125,42 @@ pub struct DaemonReport {
     /// How far the version is, if canaries deploy it first and hosts lack it.
     pub rollout: Option<RolloutReport>,
     pub times: Times,
+    /// When each source of these facts was last observed.
+    pub observed: Observed,
+    /// Every stop, pause and pin, with the command that lifts it.
+    pub holds: Vec<HoldReport>,
+    /// The deployed commit, if it has failed on hosts.
+    pub failed_deploy: Option<FailedDeployReport>,
+    /// What the daemon has tried and could not do, besides deploying.
+    pub problems: Vec<String>,
+    /// What has kept it busy for a while.
+    pub busy: Option<Busy>,
+    /// Whether ALL STOP was set at the last reading, whatever `state` is now.
+    #[serde(skip)]
+    pub is_stopped: bool,
+    /// Whether nothing has succeeded for ten minutes, likewise.
+    #[serde(skip)]
+    pub is_stalled: bool,
+}
+
+/// When facts were last observed; RFC 3339.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Observed {
+    /// The deployed commit, the version, hosts, holds and the leader.
+    pub cluster: Option<String>,
+    /// Drift and contested znodes: every earlier write is accounted for.
+    pub drift: Option<String>,
+    /// The newest commit and its blockers.
+    pub git: Option<String>,
 }
 
 impl DaemonReport {
     /// Returns what is to be published.
     pub fn of(known: &Known) -> DaemonReport {
         let state = condition(known);
-        let look = known.look.as_ref();
+        let (look, newest) = (known.obstacle(), known.newest.as_ref());
+        let target = newest.map(|newest| newest.commit.clone());
         let (cluster, observed_at) = known.cluster.clone().unzip();
         let blockers = look.map(|look| look.reasons.clone()).unwrap_or_default();
         DaemonReport {
@@ -167,7 +168,23 @@ impl DaemonReport {
             state,
             sentence: sentence(known, state),
             commit: cluster.as_ref().and_then(|cluster| cluster.commit.clone()),
-            target: look.and_then(|look| look.commit.clone()),
+            failed_deploy: cluster
+                .as_ref()
+                .and_then(|cluster| cluster.failed_deploy_before(target.as_deref())),
+            target,
+            observed: Observed {
+                cluster: observed_at.clone(),
+                drift: known.drift_at.clone(),
+                git: newest.map(|newest| newest.observed_at.clone()),
+            },
+            holds: cluster
+                .iter()
+                .flat_map(|cluster| HoldReport::all(&cluster.cluster, &known.pauses))
+                .collect(),
+            problems: problems(known),
+            busy: known.busy.clone(),
+            is_stopped: cluster.as_ref().is_some_and(|cluster| cluster.stopped),
+            is_stalled: known.is_stalled,
             version: cluster.as_ref().and_then(|cluster| cluster.version.clone()),
             observed_at,
             zxid: cluster.as_ref().and_then(StatusReport::zxid).map(|zxid| zxid.0),
@@ -184,40 +201,38 @@ impl DaemonReport {
                 .map(|cluster| cluster.missing.clone())
                 .unwrap_or_default(),
             rollout: cluster.as_ref().and_then(|cluster| cluster.rollout.clone()),
-            times: Times::of(known.seen_at.clone(), cluster.as_ref()),
+            times: Times::of(newest.map(|newest| newest.seen_at.clone()), cluster.as_ref()),
             waits_for_hosts: look.is_some_and(|look| look.waits_for_hosts),
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
             is_leader: !known.is_standby && known.away.is_none(),
             leader: known.leader.clone(),
             pauses: known.pauses.clone(),
-            git_stale_since: known.git_stale_since.clone(),
+            git_stale_since: known.git_failure.clone().map(|(since, _)| since),
         }
     }
 
     /// Returns whether there are hosts, and all of them have the deployed commit.
     pub fn has_converged(&self) -> bool {
-        let is_held = matches!(
-            self.state,
-            Condition::Stopped | Condition::Paused | Condition::Applying
-        );
-        !is_held && !self.hosts.is_empty() && !self.hosts.iter().any(|host| host.behind)
+        let has_it = |host: &HostReport| !host.behind && host.state != HostState::Held;
+        let is_held = self.is_stopped || matches!(self.state, Condition::Paused | Condition::Applying);
+        !is_held && !self.hosts.is_empty() && self.hosts.iter().all(has_it)
     }
 }
 
 fn condition(known: &Known) -> Condition {
     let cluster = known.cluster.as_ref().map(|(cluster, _)| cluster);
-    if cluster.is_some() && known.away.is_some() && !known.is_stalled {
+    if known.away.is_some() {
         return Condition::Unknown;
     }
     let outcome = known.look.as_ref().map(|look| look.outcome);
     // A commit with the tree of the deployed one is as good as deployed.
-    let reached = |look: &Ending| look.stays_at.clone().or_else(|| look.commit.clone());
-    let target = known.look.as_ref().and_then(reached);
+    let reached = |newest: &Newest| newest.stays_at.clone().unwrap_or_else(|| newest.commit.clone());
+    let target = known.newest.as_ref().map(reached);
     let holds = |condition: Condition| match condition {
         Condition::Stopped => cluster.is_some_and(|cluster| cluster.stopped),
         Condition::Paused => cluster.is_some_and(|cluster| cluster.paused) || held(known).is_some(),
         Condition::Applying => cluster.is_some_and(StatusReport::is_applying),
-        Condition::Blocked => matches!(outcome, Some(OutcomeWord::Refused | OutcomeWord::Invalid)),
+        Condition::Blocked => known.is_blocked(),
         Condition::Stalled => known.is_stalled,
         Condition::Pending => cluster.is_some_and(|cluster| target.is_some() && target != cluster.commit),
         Condition::Drifted => cluster.is_some_and(|cluster| cluster.drift.is_found()),
@@ -225,16 +240,38 @@ fn condition(known: &Known) -> Condition {
             cluster.health() == Health::Broken || matches!(cluster.drift, Drift::Unknown(NoDrift::Failed(_)))
         }),
         Condition::Converging => cluster.is_some_and(|cluster| cluster.hosts.iter().any(|host| host.behind)),
-        Condition::Standby => known.is_standby && cluster.is_some() && outcome.is_some(),
+        Condition::Standby => {
+            known.is_standby && cluster.is_some() && outcome.is_some() && !known.is_unverified
+        }
         // Git may have been away since the start: then nobody knows what should be there.
         Condition::Observing => {
             let is_empty = cluster.is_none_or(|cluster| cluster.commit.is_none());
-            cluster.is_none() || outcome.is_none() || (is_empty && target.is_none())
+            cluster.is_none() || outcome.is_none() || (is_empty && target.is_none()) || known.is_unverified
         }
         Condition::InSync => true,
     };
     let found = Condition::ALL.into_iter().find(|condition| holds(*condition));
     found.unwrap_or(Condition::InSync)
+}
+
+/// Returns what the daemon has tried and could not do; safe to print.
+fn problems(known: &Known) -> Vec<String> {
+    let git = known
+        .git_failure
+        .as_ref()
+        .map(|(since, why)| format!("git has failed since {since}: {why}"));
+    let heal = known
+        .heal_failure
+        .as_ref()
+        .map(|why| format!("drift is not healed: {why}"));
+    let compared = known
+        .cluster
+        .as_ref()
+        .and_then(|(cluster, _)| match &cluster.drift {
+            Drift::Unknown(NoDrift::Failed(why)) => Some(format!("the tree cannot be compared: {why}")),
+            _ => None,
+        });
+    [git, heal, compared].into_iter().flatten().collect()
 }
 
 /// Returns the pause that holds new commits.
@@ -246,20 +283,35 @@ fn held(known: &Known) -> Option<&Pause> {
 /// Returns the sentence: what the cluster says of itself, or what keeps it from the newest commit.
 fn sentence(known: &Known, state: Condition) -> String {
     let cluster = known.cluster.as_ref().map(|(cluster, _)| cluster);
-    let target = known.look.as_ref().and_then(|look| look.commit.as_deref());
-    let target = ClusterVersion::Text(target.unwrap_or("the newest commit").into()).short();
-    let reason = known.look.as_ref().and_then(|look| look.reasons.first());
-    if let (Condition::Unknown, Some(why), Some((_, at))) = (state, &known.away, &known.cluster) {
-        return format!("The cluster cannot be read: {why}. It was last read at {at}.");
+    let target = known
+        .newest
+        .as_ref()
+        .map_or("the newest commit", |newest| &newest.commit);
+    let target = ClusterVersion::Text(target.into()).short();
+    let reason = known.obstacle().and_then(|look| look.reasons.first());
+    if let Some(why) = &known.away {
+        let last = known
+            .cluster
+            .as_ref()
+            .map(|(_, at)| format!(" It was last read at {at}."));
+        return format!("The cluster cannot be read: {why}.{}", last.unwrap_or_default());
     }
     match (state, cluster, reason) {
-        (Condition::Observing, Some(cluster), Some(reason)) => {
+        (Condition::Observing, Some(cluster), Some(reason)) if known.newest.is_none() => {
             format!("{} No commit is known yet: {reason}.", cluster.status)
         }
-        (Condition::Observing, _, _) => match &known.away {
-            Some(why) => format!("Nothing is known yet: {why}."),
-            None => "Nothing is known yet.".to_owned(),
-        },
+        (Condition::Observing, Some(cluster), _) if known.newest.is_some() => {
+            format!(
+                "{} The tree is being compared with the deployed commit.",
+                cluster.status
+            )
+        }
+        (Condition::Observing, _, _) => "Nothing is known yet.".to_owned(),
+        (Condition::InSync | Condition::Converging, Some(cluster), Some(reason))
+            if known.git_failure.is_some() =>
+        {
+            format!("{} Newer commits may be missing: {reason}.", cluster.status)
+        }
         (Condition::Blocked, _, Some(reason)) => format!("{target} is not deployed: {reason}."),
         (Condition::Stalled, _, Some(reason)) => format!("No success for ten minutes: {reason}."),
         (Condition::Pending, _, Some(reason)) => format!("{target} is not deployed yet: {reason}."),
@@ -293,96 +345,4 @@ fn sentence(known: &Known, state: Condition) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::model::cluster::{ClusterReading, HostsNode, StateReading};
-    use crate::model::{DataVersion, Revision};
-    use crate::operation::{Failure, Outcome, Receipt};
-    use crate::plan::Counts;
-
-    const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
-    const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
-
-    fn cluster(version: &str, drift: Drift) -> Option<(StatusReport, String)> {
-        let data = format!("{{\"version\":{version}}}");
-        let reading = ClusterReading {
-            hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
-            hosts: Vec::new(),
-            state: StateReading::Absent,
-            history: None,
-            denied: Vec::new(),
-            is_state_gone: false,
-            ..ClusterReading::default()
-        };
-        let report = StatusReport::of(&reading, &[], drift);
-        Some((report, "2026-01-02T03:04:05Z".to_owned()))
-    }
-
-    fn look(revision: &str, outcome: Outcome) -> Option<Ending> {
-        let receipt = Receipt {
-            outcome,
-            revision: Revision::parse(revision),
-            ..Receipt::default()
-        };
-        Some(Ending::of(&receipt, &[]))
-    }
-
-    fn said(known: &Known) -> String {
-        let report = DaemonReport::of(known);
-        format!("{}: {}", report.state.as_str(), report.sentence)
-    }
-
-    fn drift(set: usize) -> Drift {
-        Drift::Known(Counts {
-            set,
-            ..Counts::default()
-        })
-    }
-
-    #[test]
-    fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
-        let known = Known {
-            cluster: Some((
-                StatusReport::of(&ClusterReading::default(), &[], drift(0)),
-                String::new(),
-            )),
-            look: look("", Outcome::Failed(Failure::new("git is away"))),
-            ..Known::default()
-        };
-        insta::assert_snapshot!(said(&known), @"observing: Never synced: there is no /hosts. No commit is known yet: git is away.");
-    }
-
-    #[test]
-    fn one_word_and_one_sentence_say_how_the_cluster_is() {
-        let deployed = format!("\"{DEPLOYED}\"");
-        let mut known = Known::default();
-        insta::assert_snapshot!(said(&known), @"observing: Nothing is known yet.");
-        known.away = Some("no server answers".to_owned());
-        insta::assert_snapshot!(said(&known), @"observing: Nothing is known yet: no server answers.");
-        known.cluster = cluster(&deployed, drift(0));
-        known.look = look(DEPLOYED, Outcome::InSync);
-        assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
-        assert!(!DaemonReport::of(&known).is_leader);
-        known.away = None;
-        insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
-        known.cluster = cluster(&deployed, drift(2));
-        insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
-        known.look = look(NEWER, Outcome::Planned);
-        insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waits for a sync.");
-        known.look = look(NEWER, Outcome::Failed(Failure::new("git is away")));
-        insta::assert_snapshot!(said(&known), @"pending: feed1234feed is not deployed yet: git is away.");
-        let unchanged = Receipt {
-            outcome: Outcome::InSync,
-            revision: Revision::parse(NEWER),
-            stays_at: Revision::parse(DEPLOYED),
-            ..Receipt::default()
-        };
-        known.cluster = cluster(&deployed, drift(0));
-        let failed = known.look.replace(Ending::of(&unchanged, &[]));
-        insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
-        (known.look, known.is_stalled) = (failed, true);
-        insta::assert_snapshot!(said(&known), @"stalled: No success for ten minutes: git is away.");
-        known.cluster = cluster("null", drift(2));
-        insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` ends it.");
-    }
-}
+mod tests;

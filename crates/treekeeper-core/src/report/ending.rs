@@ -32,6 +32,9 @@ pub struct Ending {
     /// Whether nothing but hosts that have not converged is the reason.
     #[serde(skip)]
     pub waits_for_hosts: bool,
+    /// Whether only another commit can fix it.
+    #[serde(skip)]
+    pub needs_another_commit: bool,
     /// What the operator should know although it worked.
     pub warnings: Vec<String>,
     /// Which new znodes are not open to everybody, by ACL.
@@ -88,6 +91,7 @@ impl Ending {
             reasons: sentences(receipt, secrets),
             codes: codes(receipt),
             waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
+            needs_another_commit: needs_another_commit(&receipt.outcome),
             warnings: [receipt.warnings.as_slice(), &receipt.notes].concat(),
             restricted: receipt.restricted.clone(),
             backup: receipt.backup.clone(),
@@ -109,6 +113,26 @@ impl Ending {
                 _ => receipt.zxid.map(|zxid| zxid.0),
             },
         }
+    }
+}
+
+/// Returns whether an operation ended as it did because of what its commit holds, so that repeating it cannot help.
+pub fn needs_another_commit(outcome: &Outcome) -> bool {
+    const OF_COMMITS: [Code; 9] = [
+        Code::CONFIGURATION,
+        Code::NOT_A_FILE,
+        Code::NO_DIRECTORY,
+        Code::NO_TREE_FILES,
+        Code::OBSTACLE,
+        Code::RESERVED,
+        Code::RUN_TIME_ROOT,
+        Code::TOO_LARGE,
+        Code::TOO_MUCH_TEXT,
+    ];
+    match outcome {
+        Outcome::Invalid(_) => true,
+        Outcome::Failed(failure) => failure.code.is_some_and(|code| OF_COMMITS.contains(&code)),
+        _ => false,
     }
 }
 

@@ -161,6 +161,15 @@ impl KnownDeployment {
         printable(&text).into_owned()
     }
 
+    /// Returns the lines below its changes.
+    pub fn closing_lines(&self) -> String {
+        [self.sum()]
+            .into_iter()
+            .chain(self.backup_lines())
+            .map(|line| line + "\n")
+            .collect()
+    }
+
     /// Returns whether it deployed its commit.
     pub fn is_deployment(&self) -> bool {
         self.kind.is_deployment() && !self.interrupted
@@ -173,7 +182,7 @@ impl KnownDeployment {
     }
 
     /// Returns the lines about its backup; safe to print.
-    pub fn backup_lines(&self) -> Vec<String> {
+    fn backup_lines(&self) -> Vec<String> {
         let (number, znodes) = (self.number, counted(self.saved, "znode"));
         let head = match (self.saved, self.backup.is_empty()) {
             (0, _) => return Vec::new(),
@@ -193,7 +202,7 @@ impl KnownDeployment {
     }
 
     /// Returns how much it changed, as the line below its changes.
-    pub fn sum(&self) -> String {
+    fn sum(&self) -> String {
         format!(
             "{} created, {} changed, {} deleted in {}.",
             self.created,

@@ -99,6 +99,19 @@ impl HostState {
         HostState::Behind,
     ];
 
+    /// Returns the state of a host that is there.
+    pub fn of(host: &Host, cluster: &ClusterReading) -> HostState {
+        let wanted = cluster.version();
+        match (&wanted, host.state.as_deref()) {
+            _ if host.error.is_some() => HostState::Failed,
+            (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
+            (Ok(wanted), _) if host.version.as_ref() == Some(wanted) => HostState::Converged,
+            (_, Some("waiting")) => HostState::Waiting,
+            (_, Some("deploying")) => HostState::Deploying,
+            _ => HostState::Behind,
+        }
+    }
+
     /// Returns the word for it.
     pub fn word(self) -> &'static str {
         match self {
@@ -175,7 +188,9 @@ impl HostsReport {
         let mut sentence = match (there, &self.version) {
             (0, _) => "No host is there".to_owned(),
             (_, None) => format!("{} without a version to run", counted(there, "host")),
-            _ if count(HostState::Held) > 0 => format!("No host deploys: {} held", counted(there, "host")),
+            (_, Some(version)) if matches!(&version[..], "None" | "False") => {
+                format!("No host deploys: {} held", counted(there, "host"))
+            }
             _ => format!(
                 "{} of {} converged",
                 count(HostState::Converged),
@@ -191,15 +206,7 @@ impl HostsReport {
 
 impl HostRow {
     fn of(host: &Host, known: Option<&Enrolment>, cluster: &ClusterReading) -> HostRow {
-        let wanted = cluster.version();
-        let state = match (&wanted, host.state.as_deref()) {
-            _ if host.error.is_some() => HostState::Failed,
-            (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
-            (Ok(wanted), _) if host.version.as_ref() == Some(wanted) => HostState::Converged,
-            (_, Some("waiting")) => HostState::Waiting,
-            (_, Some("deploying")) => HostState::Deploying,
-            _ => HostState::Behind,
-        };
+        let state = HostState::of(host, cluster);
         HostRow {
             role: host.role.clone(),
             version: host.version.as_ref().map(ToString::to_string),

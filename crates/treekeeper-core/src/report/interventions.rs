@@ -4,9 +4,11 @@ use serde::Serialize;
 
 use super::counted;
 use super::line::{self, Line, Word};
+use super::recovery::{FailedDeployReport, NextStep};
 use super::remedies::Command;
 use super::reply::{Messages, OutcomeWord, Reply};
 use crate::intervention::{Ending, Refusal};
+use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, Host, Phase, Pin};
 use crate::model::{ClusterVersion, Revision};
 use crate::operation::Failure;
@@ -84,6 +86,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             version,
             is_applying,
             tree_at,
+            failed,
         } => {
             let warning = |commit: &Revision| {
                 Line::Warning(format!(
@@ -92,7 +95,12 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             };
             let warning = tree_at.as_ref().map(warning);
             let done = Line::Text(resumed(version, *is_applying));
-            [done].into_iter().chain(warning).collect()
+            failed
+                .iter()
+                .flat_map(redeploying)
+                .chain([done])
+                .chain(warning)
+                .collect()
         }
         Ending::Held { wanted, tree_at } => vec![
             Line::Text(format!(
@@ -111,6 +119,16 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         } => texts(unpinned(pin, cluster)),
         Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
     }
+}
+
+/// Returns the warning that hosts deploy a commit again that has failed.
+fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
+    let failed = FailedDeployReport::of(failed, None);
+    let ways: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
+    [
+        Line::Warning(format!("this redeploys {}", failed.sentence())),
+        Line::Hint(format!("if the commit is at fault, {}", ways.join("; or "))),
+    ]
 }
 
 fn stopped(already: bool, is_reason_kept: bool, unkept: Option<&ClusterVersion>) -> Vec<Line> {

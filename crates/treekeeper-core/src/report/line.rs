@@ -38,6 +38,20 @@ impl Word {
 }
 
 impl Line {
+    /// Returns its text.
+    pub fn text(&self) -> &str {
+        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) = self;
+        text
+    }
+
+    /// Returns it with another text.
+    pub fn map(mut self, change: impl FnOnce(&str) -> String) -> Line {
+        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) =
+            &mut self;
+        *text = change(text);
+        self
+    }
+
     /// Returns a refusal.
     pub fn refused(code: Code, text: impl Into<String>) -> Line {
         Line::Problem {

@@ -4,9 +4,14 @@
 
 use serde::Deserialize;
 
+use super::daemon::Observed;
+use super::exit::Exit;
+use super::known::Busy;
+use super::recovery::{FailedDeployReport, HoldReport};
 use super::status::Health;
+use crate::code::Code;
 use crate::model::pauses::Pause;
-use crate::model::{printable, short_version};
+use crate::model::{listed, printable, short_version};
 
 /// A published state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -23,6 +28,13 @@ pub struct Published {
     blockers: Vec<String>,
     pauses: Vec<serde_json::Value>,
     hosts: Vec<PublishedHost>,
+    missing: Vec<MissingHost>,
+    holds: Option<Vec<HoldReport>>,
+    failed_deploy: Option<FailedDeployReport>,
+    contested: Vec<String>,
+    problems: Vec<String>,
+    busy: Option<Busy>,
+    observed: Observed,
 }
 
 /// A plan that a daemon has made.
@@ -58,6 +70,17 @@ impl PublishedPlan {
         self.plan.is_some()
     }
 
+    /// Returns the exit code of a dry run: that of its refusal, if it would be refused.
+    pub fn exit(&self) -> Exit {
+        let has = |code: Code| self.codes.iter().any(|known| known == code.as_str());
+        match self.codes.is_empty() {
+            true => Exit::Done,
+            false if has(Code::STOPPED) => Exit::Stopped,
+            false if has(Code::NOT_CONVERGED) || has(Code::MISSING_HOSTS) => Exit::NotConverged,
+            false => Exit::Refused,
+        }
+    }
+
     /// Returns whether anything would change.
     pub fn differs(&self) -> bool {
         self.plan
@@ -89,10 +112,21 @@ struct PublishedHost {
     error: Option<String>,
 }
 
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+struct MissingHost {
+    name: String,
+    absence: String,
+}
+
+/// Contested znodes that the text names.
+const CONTESTED_SHOWN_MAX: usize = 10;
+
 impl Published {
     /// Returns the state as text; all of it is safe to print.
     pub fn text(&self) -> String {
         let mut lines = vec![self.sentence.clone(), row("state", &self.state)];
+        lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
         lines.extend(self.version.as_ref().map(|version| row("version", version)));
         lines.extend(
             self.commit
@@ -117,12 +151,31 @@ impl Published {
             ),
         });
         lines.extend(self.blockers.iter().map(|reason| row("blocked", reason)));
+        if !self.contested.is_empty() {
+            lines.push(row("contested", &listed(&self.contested, CONTESTED_SHOWN_MAX)));
+        }
+        lines.extend(self.problems.iter().map(|problem| row("problem", problem)));
+        lines.extend(
+            self.busy
+                .iter()
+                .map(|busy| row("busy", &format!("{} since {}", busy.work, busy.since))),
+        );
+        // A daemon of 0.2.0 publishes only its pauses.
         let pauses = self
             .pauses
             .iter()
             .filter_map(|pause| Pause::deserialize(pause).ok());
-        lines.extend(pauses.map(|pause| row("paused", &pause.line())));
+        let holds = self
+            .holds
+            .clone()
+            .unwrap_or_else(|| pauses.map(|pause| HoldReport::of(&pause)).collect());
+        lines.extend(holds.iter().map(HoldReport::row));
         lines.extend(self.hosts.iter().map(PublishedHost::line));
+        lines.extend(
+            self.missing
+                .iter()
+                .map(|host| row("host", &format!("{}  {}", host.name, host.absence))),
+        );
         let zxid = self.zxid.map(|zxid| format!(", transaction 0x{zxid:x}"));
         let zxid = zxid.unwrap_or_default();
         lines.extend(
@@ -130,6 +183,9 @@ impl Published {
                 .as_ref()
                 .map(|at| row("read at", &format!("{at}{zxid}"))),
         );
+        for (what, at) in [("drift", &self.observed.drift), ("git", &self.observed.git)] {
+            lines.extend(at.iter().map(|at| row("read at", &format!("{at}, {what}"))));
+        }
         let plain = |line: &String| printable(line).into_owned() + "\n";
         lines.iter().map(plain).collect()
     }
@@ -137,10 +193,10 @@ impl Published {
     /// Returns the worst that holds of the cluster.
     pub fn health(&self) -> Health {
         match self.state.as_str() {
-            "in-sync" => Health::Ok,
+            "in-sync" | "standby" => Health::Ok,
             "stopped" => Health::Stopped,
             "converging" => Health::NotConverged,
-            "observing" | "standby" | "unknown" => Health::Unknown,
+            "observing" | "unknown" => Health::Unknown,
             _ => Health::Differs,
         }
     }
@@ -168,8 +224,9 @@ fn row(name: &str, value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::daemon::{Condition, DaemonReport, Known};
+    use crate::report::daemon::{Condition, DaemonReport};
     use crate::report::drift::Drift;
+    use crate::report::known::Known;
     use crate::report::status::HostReport;
 
     #[test]
@@ -192,6 +249,7 @@ mod tests {
             name: "web-1".to_owned(),
             version: None,
             behind: true,
+            state: crate::report::hosts::HostState::Failed,
             error: Some("disk full".to_owned()),
         }];
         assert_eq!(read(&report).health(), Health::Differs);

@@ -1,16 +1,21 @@
 //! The state of a cluster: one sentence, then versions, drift, hosts and the lock.
 
+mod sentence;
+
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::Serialize;
 
+use self::sentence::{is_behind, sentence};
 use super::age::age;
 use super::counted;
 use super::drift::{Drift, NoDrift};
+use super::hosts::HostState;
 use super::hosts::{MissingReport, RolloutReport, missing};
 use super::lock::CandidateReport;
-use crate::gate::{self, Blocker, Policy};
+use super::recovery::{FailedDeployReport, HoldReport};
+use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase, StateReading};
 use crate::model::lock_queue::{Contender, Queue};
 use crate::model::pauses::Pause;
@@ -34,6 +39,10 @@ pub struct StatusReport {
     pub paused: bool,
     /// What daemons don't do for a while.
     pub pauses: Vec<Pause>,
+    /// Every stop, pause and pin, with the command that lifts it.
+    pub holds: Vec<HoldReport>,
+    /// The deployed commit, if it has failed on hosts.
+    pub failed_deploy: Option<FailedDeployReport>,
     /// Treekeeper's own node, if it can be read.
     pub state: Option<ClusterState>,
     /// Top-level znodes that no file defines any more.
@@ -90,6 +99,7 @@ pub struct HostReport {
     pub version: Option<String>,
     /// Whether that differs from the version that it should run.
     pub behind: bool,
+    pub state: HostState,
     /// The error that it reports.
     pub error: Option<String>,
 }
@@ -120,6 +130,7 @@ impl StatusReport {
             name: host.name.clone(),
             version: host.version.as_ref().map(ToString::to_string),
             behind: is_behind(host, cluster),
+            state: HostState::of(host, cluster),
             error: host.error.clone(),
         };
         let mut lock = contenders.iter().map(CandidateReport::of);
@@ -135,6 +146,8 @@ impl StatusReport {
             }),
             paused: version == Ok(ClusterVersion::Paused),
             pauses: Vec::new(),
+            holds: HoldReport::all(cluster, &[]),
+            failed_deploy: FailedDeploy::of(cluster).map(|failed| FailedDeployReport::of(&failed, None)),
             state: cluster.state.state().cloned(),
             orphans: cluster
                 .state
@@ -160,7 +173,18 @@ impl StatusReport {
 
     /// Adds how far the branch is ahead.
     pub fn with_ahead(self, ahead: Option<AheadReport>) -> StatusReport {
-        StatusReport { ahead, ..self }
+        let newer = ahead.as_ref().filter(|ahead| ahead.commits > 0);
+        let failed_deploy = self.failed_deploy_before(newer.map(|ahead| &ahead.target[..]));
+        StatusReport {
+            ahead,
+            failed_deploy,
+            ..self
+        }
+    }
+
+    /// Returns the failed deploy, where `newest` is the tip of the branch.
+    pub(super) fn failed_deploy_before(&self, newest: Option<&str>) -> Option<FailedDeployReport> {
+        FailedDeploy::of(&self.cluster).map(|failed| FailedDeployReport::of(&failed, newest))
     }
 
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
@@ -178,7 +202,12 @@ impl StatusReport {
 
     /// Adds what daemons don't do for a while.
     pub fn with_pauses(self, pauses: Vec<Pause>) -> StatusReport {
-        StatusReport { pauses, ..self }
+        let holds = HoldReport::all(&self.cluster, &pauses);
+        StatusReport {
+            pauses,
+            holds,
+            ..self
+        }
     }
 
     /// Returns a transaction that the reading includes; it may include later ones.
@@ -231,6 +260,7 @@ impl StatusReport {
     pub fn text(&self, now: Timestamp) -> String {
         let cluster = &self.cluster;
         let mut lines = vec![self.status.clone()];
+        lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
         {
@@ -259,8 +289,7 @@ impl StatusReport {
         let is_behind = self.is_behind_branch();
         lines.extend(self.ahead.as_ref().map(|ahead| ahead.line(is_behind, now)));
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
-        let pauses = self.pauses.iter().map(Pause::line);
-        lines.extend(pauses.map(|pause| format!("paused    {pause}")));
+        lines.extend(self.pauses.iter().map(|pause| HoldReport::of(pause).row()));
         let is_denied = |queue: &Queue| self.denied.iter().any(|path| path == queue.directory());
         lines.push(match &self.holder {
             None if Queue::of(LockStyle::Both).iter().any(is_denied) => "lock      unknown".to_owned(),
@@ -290,104 +319,6 @@ impl AheadReport {
             age(self.asked_ms, now)
         )
     }
-}
-
-/// Returns the version that hosts should run, unless the cluster is stopped, paused or broken.
-fn expected(cluster: &ClusterReading) -> Option<ClusterVersion> {
-    let version = cluster.version().ok()?;
-    (!matches!(version, ClusterVersion::Stop | ClusterVersion::Paused)).then_some(version)
-}
-
-fn is_behind(host: &Host, cluster: &ClusterReading) -> bool {
-    expected(cluster).is_some_and(|expected| host.version.as_ref() != Some(&expected))
-}
-
-/// Returns the sentence.
-fn sentence(cluster: &ClusterReading) -> String {
-    let condition = condition(cluster);
-    let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
-    match cluster.pin().filter(|_| !is_stopped) {
-        Some(pin) => {
-            let condition = condition.trim_end_matches('.');
-            format!(
-                "{condition}, pinned by {} since {}.",
-                plain(&pin.by),
-                plain(&pin.at)
-            )
-        }
-        None => condition,
-    }
-}
-
-fn condition(cluster: &ClusterReading) -> String {
-    if cluster.hosts_node.is_none() {
-        return format!("Never synced: there is no {}.", cluster.hosts_path);
-    }
-    let version = match cluster.version() {
-        Err(fault) => return format!("Broken: {} {fault}.", cluster.hosts_path),
-        Ok(version) => version,
-    };
-    if let StateReading::Unreadable(reason) = &cluster.state {
-        return format!("Broken: cannot read /treekeeper/state: {reason}.");
-    }
-    let state = cluster.state.state();
-    if version == ClusterVersion::Stop {
-        return stop_sentence(cluster);
-    }
-    if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
-        let to = state.on_its_way();
-        let finishes = match state.pinned {
-            Some(_) => format!("`treekeeper rollback {to:.12}` finishes it"),
-            None => "the next sync finishes it".to_owned(),
-        };
-        return format!(
-            "Incomplete: {} of {} batches of {to:.12} are in the tree; {finishes}.",
-            state.step, state.steps
-        );
-    }
-    if version == ClusterVersion::Paused {
-        return "Paused: the version is False; the next sync does not wait for hosts to converge.".to_owned();
-    }
-    let hosts = cluster.hosts.len();
-    let missing = match missing(cluster).len() {
-        0 => String::new(),
-        missing => format!(", {missing} missing"),
-    };
-    match cluster
-        .hosts
-        .iter()
-        .filter(|host| is_behind(host, cluster))
-        .count()
-    {
-        _ if hosts == 0 => format!("At {}, no hosts{missing}.", version.short()),
-        0 => format!(
-            "Converged: {hosts} of {hosts} hosts at {}{missing}.",
-            version.short()
-        ),
-        lagging => format!(
-            "Converging: {} of {hosts} hosts at {}{missing}.",
-            hosts - lagging,
-            version.short()
-        ),
-    }
-}
-
-/// Returns the sentence about a stop.
-fn stop_sentence(cluster: &ClusterReading) -> String {
-    let note = match gate::stopped(cluster, &Policy::default(), None) {
-        Some(Blocker::Stopped { note: Some(note), .. }) => note,
-        Some(Blocker::Stopped {
-            since: Some(since), ..
-        }) => format!("since {since}, by a host or by hand"),
-        _ => "by a host or by hand".to_owned(),
-    };
-    let failing = cluster.hosts.iter().filter(|host| host.error.is_some()).count();
-    let failing = match failing {
-        0 => String::new(),
-        1 => " 1 host reports an error.".to_owned(),
-        several => format!(" {several} hosts report errors."),
-    };
-    format!("ALL STOP, {note}.{failing} `treekeeper resume` ends it.")
 }
 
 fn plain(text: &str) -> String {

@@ -108,6 +108,19 @@ pub fn restricted(receipt: &Receipt) -> Vec<String> {
     notes
 }
 
+/// Returns the lines about the pin of a rollback that succeeded.
+pub fn pin(receipt: &Receipt) -> Vec<Line> {
+    let (Outcome::Applied | Outcome::InSync, Some(revision)) = (&receipt.outcome, &receipt.revision) else {
+        return Vec::new();
+    };
+    vec![
+        Line::Text(format!(
+            "The cluster is pinned at {revision:.12}: a plain sync is refused."
+        )),
+        Line::Hint("`treekeeper unpin` lets the next sync deploy the newest commit".to_owned()),
+    ]
+}
+
 /// Returns the notes of an operation.
 pub fn notes(receipt: &Receipt) -> Vec<Line> {
     receipt

@@ -1,4 +1,4 @@
-//! Checks daemons against S1 to S9 of docs/internals/testing.md, as far as they decide them alone: when they
+//! Checks daemons against S1 to S10 of docs/internals/testing.md, as far as they decide them alone: when they
 //! look, what they deploy, how often they revert the same change, and what they publish.
 
 use std::collections::BTreeSet;
@@ -68,6 +68,8 @@ pub struct Published {
     pub target: Option<String>,
     /// Why that is not deployed.
     pub reasons: Vec<String>,
+    /// The moment up to which it has accounted for every write, if it looks for drift.
+    pub drift_at: Option<Moment>,
 }
 
 impl Checker {
@@ -239,7 +241,41 @@ impl Checker {
             );
             self.blame("S8", what);
         }
+        if let ("in-sync" | "standby", Some(commit), Some(at)) =
+            (published.state, &published.commit, published.drift_at)
+        {
+            self.judge_in_sync(daemon, commit, at);
+        }
         self.daemons[daemon.0].published = Some(published);
+    }
+
+    /// Returns the present moment, for a daemon that names it.
+    pub fn moment(&self) -> Moment {
+        self.mirror.now
+    }
+
+    /// S10: at the moment that a published "in-sync" names, the tree was that of the commit.
+    ///
+    /// The mirror has only the present tree, so znodes that were written since that moment are left out, and nothing is
+    /// judged once a sync or a restore has changed the tree.
+    fn judge_in_sync(&mut self, daemon: DaemonId, commit: &str, at: Moment) {
+        let is_named = self
+            .mirror
+            .property(super::HOSTS, "version")
+            .and_then(Value::as_str)
+            == Some(commit);
+        if !is_named || self.synced.max(self.mirror.restored) > at {
+            return;
+        }
+        if let Some(difference) = self.difference(commit, None, at) {
+            self.blame(
+                "S10",
+                format!(
+                    "daemon {} says that the tree was in sync at {at}, but {difference}",
+                    daemon.0
+                ),
+            );
+        }
     }
 
     /// S3, S4, S8: a while after everything has calmed down, every daemon knows the newest commit, and has deployed it or

@@ -130,6 +130,8 @@ pub struct Checker {
     is_ours: bool,
     /// When the tree of the deployed commit was read.
     observed: Moment,
+    /// When a sync or an edit last wrote the tree.
+    synced: Moment,
     /// Sessions whose processes died: when the server last heard from them, and their timeouts.
     abandoned: BTreeMap<i64, (Micros, Micros)>,
     now: Micros,
@@ -163,6 +165,7 @@ impl Checker {
             named: None,
             is_ours: false,
             observed: 0,
+            synced: 0,
             abandoned: BTreeMap::new(),
             now: 0,
             violation: None,
@@ -284,6 +287,9 @@ impl Checker {
                 let overwritten = self.not_in_git(operation, transaction);
                 self.apply(transaction);
                 self.judge_saved(operation, overwritten);
+                if is_real {
+                    self.synced = self.mirror.now;
+                }
                 if is_real && self.records[operation.0].permit.is_edit {
                     self.mirror.last_write(transaction);
                 } else if is_real && !is_note {

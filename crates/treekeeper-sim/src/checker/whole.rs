@@ -64,7 +64,7 @@ impl Checker {
 
     /// Returns the first difference that no edit by others after `since` explains; with `from`, only among the znodes
     /// that the commit has changed since that one.
-    fn difference(&mut self, revision: &str, from: Option<&str>, since: Moment) -> Option<String> {
+    pub(super) fn difference(&mut self, revision: &str, from: Option<&str>, since: Moment) -> Option<String> {
         let before = from.and_then(|from| Some(self.meaning(from)?.stored.clone()));
         self.meaning(revision)?;
         let meaning = self.meanings.get(revision)?;

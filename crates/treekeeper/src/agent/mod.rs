@@ -22,9 +22,12 @@ use treekeeper_core::convergence::{Convergence, HostRecord, Rest, Step};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::{ClusterVersion, DataVersion, Value, ZnodePath, printable};
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::Conclusion;
 
 use crate::app::Problem;
 use crate::app::agent::AgentSettings;
+use crate::app::audit;
 use crate::engine::intervene_on;
 use crate::progress::NOTE;
 use crate::service_manager;
@@ -317,6 +320,13 @@ impl Agent {
     async fn stop(&mut self, session: &Session, version: Value, why: String) {
         let reason = format!("{} failed: {why}", ClusterVersion::from_value(&version).short());
         let host = self.node.clone();
+        let entry = AuditEntry::new(
+            &audit::new_id(),
+            Timestamp::now(),
+            &self.settings.host,
+            ("stop", "stop"),
+            Some(&reason),
+        );
         let command = Command::StopFailed {
             version,
             host,
@@ -325,6 +335,12 @@ impl Agent {
         match intervene_on(session, command, &self.settings.host, Timestamp::now()).await {
             Ending::Stopped { .. } => {
                 tracing::warn!(target: NOTE, "ALL STOP is raised: no other host deploys it");
+                let done = Conclusion::done("ALL STOP: no host deploys and no sync runs.");
+                // Agents need not be allowed to write below /treekeeper.
+                if let Err(problem) = audit::record(session, &entry.concluded(&done, Timestamp::now())).await
+                {
+                    tracing::debug!("the stop is not in the audit log: {problem}");
+                }
             }
             Ending::Failed(_) | Ending::Unknown(_) if session.is_over() => return,
             Ending::Failed(failure) => tracing::warn!(target: NOTE, "ALL STOP is not raised: {failure}"),

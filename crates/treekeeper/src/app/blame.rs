@@ -9,6 +9,7 @@ use treekeeper_core::layer::{self, Declared, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::history::Entry;
 use treekeeper_core::model::remedy::Look;
+use treekeeper_core::model::secret::Neighbors;
 use treekeeper_core::model::{
     DesiredTree, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath, decode,
     file_path, printable, utc,
@@ -78,15 +79,7 @@ pub fn blame(
         };
         others.insert(0, std::mem::replace(&mut place_of_value, value));
     }
-    let both = Both {
-        path,
-        desired: desired
-            .tree
-            .find(path)
-            .map(|id| decode(&desired.tree.content(id).data).into_properties()),
-        live,
-        secret_names: reading.secret_names,
-    };
+    let both = Both::new(path, &desired, live, reading.secret_names);
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&looked.cluster, &looked.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
@@ -104,9 +97,7 @@ pub fn blame(
         place: place_of_value,
         others,
         last_change: change_report(&blamed),
-        property_text: property
-            .as_ref()
-            .map(|(key, value)| text_of(path, key, value, reading.secret_names)),
+        property_text: property.as_ref().map(|(key, value)| both.text(key, value)),
     })))
 }
 
@@ -252,10 +243,30 @@ struct Both<'a> {
     path: &'a ZnodePath,
     desired: Option<Properties>,
     live: Option<Properties>,
-    secret_names: &'a [String],
+    secrets: Secrets<'a>,
 }
 
-impl Both<'_> {
+impl<'a> Both<'a> {
+    fn new(
+        path: &'a ZnodePath,
+        desired: &DesiredTree,
+        live: Option<Properties>,
+        secret_names: &'a [String],
+    ) -> Both<'a> {
+        let data_at = |path: &ZnodePath| {
+            desired
+                .tree
+                .find(path)
+                .map(|id| &desired.tree.content(id).data[..])
+        };
+        Both {
+            path,
+            desired: data_at(path).map(|data| decode(data).into_properties()),
+            live,
+            secrets: Secrets::Masked(secret_names).beside(Some(&Neighbors::of(path, data_at))),
+        }
+    }
+
     /// Compares the property, or all of them if there is no key.
     fn compared(&self, key: Option<&Text>) -> LiveWord {
         let (Some(desired), Some(live)) = (&self.desired, &self.live) else {
@@ -274,10 +285,25 @@ impl Both<'_> {
         }
     }
 
+    /// Returns a property as a plan shows it.
+    fn text(&self, key: &Text, value: &Value) -> String {
+        let options = DisplayOptions {
+            secrets: self.secrets,
+            ..DisplayOptions::default()
+        };
+        let versions: Vec<_> = self
+            .desired
+            .iter()
+            .chain(&self.live)
+            .map(Properties::entries)
+            .collect();
+        property_text(self.path, (key, value), &versions, &options)
+    }
+
     fn report(&self, key: &Text, place: PlaceReport) -> PropertyReport {
         let text = |properties: &Option<Properties>| {
             let value = value_of(properties.as_ref()?, key)?;
-            Some(text_of(self.path, key, value, self.secret_names))
+            Some(self.text(key, value))
         };
         PropertyReport {
             key: key.to_str_lossy().into_owned(),
@@ -386,14 +412,6 @@ fn no_such_property(
     }
     let report = UndefinedProperty::of(path.as_str(), key, revision);
     Ok(BlameReport::UndefinedProperty(report))
-}
-
-fn text_of(path: &ZnodePath, key: &Text, value: &Value, names: &[String]) -> String {
-    let options = DisplayOptions {
-        secrets: Secrets::Masked(names),
-        ..DisplayOptions::default()
-    };
-    property_text(path, key, value, &options)
 }
 
 /// Returns the file that is the value of a property, if its line names one.

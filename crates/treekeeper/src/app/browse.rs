@@ -1,8 +1,10 @@
 //! The live tree, step by step: a znode, or a page of its children.
 
+use treekeeper_core::model::LiveTree;
 use treekeeper_core::model::backup::is_backup;
 use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
+use treekeeper_core::model::secret::Neighbors;
 use treekeeper_core::model::{LiveNode, Tree, ZnodePath, decode, printable};
 use treekeeper_core::model::{Ownership, Revision};
 use treekeeper_core::operation::{Depth, Scope};
@@ -51,9 +53,13 @@ pub async fn znode(
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let shown = if is_backup(path) { &[] } else { &found.data[..] };
+    let scope = Scope::new(Vec::new(), Neighbors::paths(path));
+    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+    let secrets = secrets_in(&beside, path, secret_names);
     let mut properties = String::new();
     // Writing to a String cannot fail.
-    let _ = write_data(&mut properties, path, shown, Secrets::Masked(secret_names));
+    let _ = write_data(&mut properties, path, shown, secrets);
     let excerpt = (properties.len() > PROPERTIES_BYTES_MAX).then(|| {
         // It is ASCII.
         let excerpt = properties[..PROPERTIES_BYTES_MAX].to_owned();
@@ -62,7 +68,7 @@ pub async fn znode(
     });
     let lines = match excerpt {
         Some(_) => Vec::new(),
-        None => property_lines(path, shown, secret_names),
+        None => property_lines(path, shown, secrets),
     };
     let stat = found.stat;
     let report = ZnodeReport {
@@ -155,7 +161,7 @@ pub async fn search(session: &Session, text: &str, secret_names: &[String]) -> R
     let wanted = text.to_lowercase();
     let has_it = |text: &str| text.to_lowercase().contains(&wanted);
     let found = |node: &LiveNode, path: ZnodePath| {
-        let lines = property_lines(&path, &node.data, secret_names).into_iter();
+        let lines = property_lines(&path, &node.data, secrets_in(&tree, &path, secret_names)).into_iter();
         let property = lines.map(|(_, line)| line).find(|line| has_it(line));
         (property.is_some() || has_it(path.as_str())).then(|| Hit {
             path: path.as_str().to_owned(),
@@ -177,16 +183,24 @@ pub async fn search(session: &Session, text: &str, secret_names: &[String]) -> R
     })
 }
 
+/// Returns how the data of a znode are masked, given a tree with its neighbors.
+fn secrets_in<'a>(tree: &LiveTree, path: &ZnodePath, names: &'a [String]) -> Secrets<'a> {
+    let neighbors = Neighbors::of(path, |other| {
+        tree.find(other).map(|id| &tree.content(id).data[..])
+    });
+    Secrets::Masked(names).beside(Some(&neighbors))
+}
+
 /// Returns the properties of a znode with their keys, as a plan shows them.
-fn property_lines(path: &ZnodePath, data: &[u8], secret_names: &[String]) -> Vec<(String, String)> {
+fn property_lines(path: &ZnodePath, data: &[u8], secrets: Secrets<'_>) -> Vec<(String, String)> {
     let options = DisplayOptions {
-        secrets: Secrets::Masked(secret_names),
+        secrets,
         value_width: None,
         ..DisplayOptions::default()
     };
     let properties = decode(data).into_properties();
     let lines = properties.iter().map(|(key, value)| {
-        let text = property_text(path, key, value, &options);
+        let text = property_text(path, (key, value), &[properties.entries()], &options);
         (printable(&key.to_str_lossy()).into_owned(), text)
     });
     lines.collect()

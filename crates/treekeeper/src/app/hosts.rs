@@ -6,6 +6,7 @@ use std::time::Duration;
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{Expected, HostRules};
 use treekeeper_core::model::cluster::{Drained, Enrolment};
+use treekeeper_core::model::printable;
 use treekeeper_core::model::{PathError, Revision, check_name, quoted, utc};
 use treekeeper_core::operation::{Depth, Timestamp};
 use treekeeper_core::report::hosts::HostsReport;
@@ -145,6 +146,22 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
         true => Ok(()),
         false => Err(unknown(host)),
     }
+}
+
+/// Returns the sentence about a host that was drained, or put back into service if `end`.
+pub fn drained(host: &str, end: bool, changed: bool) -> String {
+    let said = match (end, changed) {
+        (false, true) => "is drained: with gate = \"seen\" or \"listed\" no sync waits for it",
+        (false, false) => "was drained already",
+        (true, true) => "is in service again",
+        (true, false) => "was in service already",
+    };
+    format!("Host {} {said}.", printable(host))
+}
+
+/// Returns the sentence about a host that was removed.
+pub fn removed(host: &str) -> String {
+    format!("Host {} is forgotten.", printable(host))
 }
 
 async fn is_there(session: &Session, host: &str) -> Result<bool, Problem> {

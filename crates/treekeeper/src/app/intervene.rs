@@ -3,11 +3,13 @@
 //! They take no lock and need no git: an operator at 3 a.m. must not wait for either.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
 use treekeeper_core::intervention::{Command, Ending, Refusal};
 use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_core::model::cluster::FailedDeploy;
 use treekeeper_core::model::history::Entry;
 use treekeeper_core::model::remedy::Look;
 use treekeeper_core::model::{Revision, quoted};
@@ -21,6 +23,8 @@ use crate::zk;
 
 /// The shortest abbreviation of a commit id, as git has it.
 const ABBREVIATED_MIN: usize = 7;
+/// How long a resume waits for the hosts' errors.
+const HOSTS_READ_MAX: Duration = Duration::from_secs(1);
 
 /// Opens a session for interventions by `actor`, such as `user@machine`.
 ///
@@ -90,7 +94,22 @@ pub async fn named_version(
 ///
 /// Where neither a stop nor a state says what to go back to, the history does.
 pub async fn intervene(link: &mut Link, command: Command, actor: &str, cancel: &CancellationToken) -> Ending {
-    let ending = once(link, command, actor, cancel).await;
+    let failed = match command {
+        Command::Resume { .. } => failed_deploy(link, cancel).await,
+        _ => None,
+    };
+    let mut ending = once(link, command, actor, cancel).await;
+    if let (
+        Ending::Resumed {
+            version,
+            failed: noted,
+            ..
+        },
+        Some(failed),
+    ) = (&mut ending, failed)
+    {
+        *noted = version.is(&failed.commit).then_some(failed);
+    }
     if !matches!(ending, Ending::Refused(Refusal::NoVersion)) {
         return ending;
     }
@@ -106,6 +125,12 @@ pub async fn intervene(link: &mut Link, command: Command, actor: &str, cancel: &
         force: true,
     };
     once(link, deployed, actor, cancel).await
+}
+
+/// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.
+async fn failed_deploy(link: &Link, cancel: &CancellationToken) -> Option<FailedDeploy> {
+    let reading = tokio::time::timeout(HOSTS_READ_MAX, zk::read_cluster(link.session(), Depth::Permitted));
+    FailedDeploy::of(&cancel.run_until_cancelled(reading).await?.ok()?.ok()?)
 }
 
 async fn once(link: &mut Link, command: Command, actor: &str, cancel: &CancellationToken) -> Ending {

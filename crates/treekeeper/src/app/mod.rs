@@ -9,6 +9,7 @@
 pub mod actor;
 pub mod agent;
 pub mod agent_file;
+pub mod audit;
 pub mod blame;
 pub mod browse;
 pub mod capture;

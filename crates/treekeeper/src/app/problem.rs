@@ -6,6 +6,9 @@ use std::fmt;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::remedy::Remedy;
 use treekeeper_core::operation::Failure;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::line::{Word, of_failure};
 use treekeeper_core::report::remedies::{Command, sentences};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 
@@ -147,6 +150,32 @@ impl Problem {
     /// Returns the next steps, in order.
     pub fn remedies(&self) -> &[Remedy] {
         &self.failure.remedies
+    }
+}
+
+impl From<Kind> for Exit {
+    fn from(kind: Kind) -> Exit {
+        match kind {
+            Kind::Error | Kind::Absent | Kind::Denied => Exit::Error,
+            Kind::Usage => Exit::Usage,
+            Kind::Refused => Exit::Refused,
+            Kind::Stopped => Exit::Stopped,
+            Kind::Busy => Exit::LockHeld,
+            Kind::Unknown => Exit::Unknown,
+        }
+    }
+}
+
+impl From<&Problem> for Conclusion {
+    fn from(problem: &Problem) -> Conclusion {
+        let word = match problem.kind {
+            Kind::Refused | Kind::Stopped => Word::Refused,
+            _ => Word::Error,
+        };
+        Conclusion::new(
+            problem.kind.into(),
+            of_failure(word, &problem.failure, Command::Sync),
+        )
     }
 }
 

@@ -1,23 +1,35 @@
 //! A daemon that is asked over HTTP, by people who can't or needn't reach ZooKeeper.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use treekeeper_core::code::Code;
 use treekeeper_core::model::order::What;
+use treekeeper_core::model::printable;
 use treekeeper_core::operation::Failure;
+use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::OutcomeWord;
 
 use super::problem::{Kind, Problem};
-use crate::http::{Address, Authorities, Call, Client, HttpError};
+use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};
 
 /// How long an answer may take; a daemon gives none after 5 s.
 const PATIENCE: Duration = Duration::from_secs(15);
+
+/// The time between two questions about an action grows from the first to the second.
+const POLL_MIN: Duration = Duration::from_millis(100);
+const POLL_MAX: Duration = Duration::from_secs(1);
+/// How long a command waits for an action.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
+/// How long it waits for a daemon that does not answer: long enough for a restart or another replica.
+const SILENT_MAX: Duration = Duration::from_secs(60);
+/// How long it waits for a daemon that does not know the action, whose ZooKeeper server may lag.
+const ABSENT_MAX: Duration = Duration::from_secs(10);
 
 /// Where people have the token.
 const TOKEN_HINT: &str = "`--token-file FILE` or TREEKEEPER_TOKEN has it; `treekeeper token new` makes one";
@@ -83,14 +95,57 @@ impl Remote {
         self.send(Method::GET, name, Bytes::new()).await
     }
 
-    /// Gives an order, and returns its id.
+    /// Reads a report, with these parameters.
     ///
     /// # Errors
-    /// A refusal; no answer, after which it is unknown whether it was carried out.
+    /// No answer, or a refusal.
+    pub async fn read_with(&self, name: &str, parameters: &[(&str, &str)]) -> Result<Value, Problem> {
+        self.read(&with_query(name, parameters)).await
+    }
+
+    /// Submits an action, and returns the answer that names it, also if it was refused.
+    ///
+    /// # Errors
+    /// A request that the daemon does not take; no answer, after which it is unknown whether it was carried out.
     pub async fn order(&self, what: &What, reason: Option<&str>) -> Result<Value, Problem> {
         let (route, body) = posted(what, reason);
         self.send(Method::POST, &route, Bytes::from(body.to_string()))
             .await
+    }
+
+    /// Waits for the outcome of an action, also while the leader changes or the daemon is unreachable for a while.
+    ///
+    /// # Errors
+    /// An unknown outcome: no answer for a minute, or no end within an hour.
+    pub async fn outcome(&self, id: &str) -> Result<AuditEntry, Problem> {
+        let (began, mut answered) = (Instant::now(), Instant::now());
+        let why = loop {
+            tokio::time::sleep((began.elapsed() / 4).clamp(POLL_MIN, POLL_MAX)).await;
+            match self.action(id).await {
+                Ok(entry) if !entry.is_pending() => return Ok(entry),
+                Ok(_) if began.elapsed() > WAIT_MAX => break "it has not ended within an hour".to_owned(),
+                Ok(_) => answered = Instant::now(),
+                Err(problem) => {
+                    let is_answer = matches!(problem.kind, Kind::Absent | Kind::Denied);
+                    if answered.elapsed() > if is_answer { ABSENT_MAX } else { SILENT_MAX } {
+                        break problem.to_string();
+                    }
+                }
+            }
+        };
+        Err(unknown_outcome(id, &why))
+    }
+
+    /// Reads an action.
+    ///
+    /// # Errors
+    /// No answer, or no such action.
+    pub async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
+        if !id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            return Err(Problem::usage("the id of an action has only letters and digits"));
+        }
+        let answer = self.read(&format!("actions/{id}")).await?;
+        AuditEntry::deserialize(&answer["action"]).map_err(|error| self.strange(error))
     }
 
     async fn send(&self, method: Method, name: &str, body: Bytes) -> Result<Value, Problem> {
@@ -106,20 +161,29 @@ impl Remote {
         };
         let reply = self.client.send(call).await;
         let reply = reply.map_err(|error| unanswered(error, is_order))?;
-        match reply.status().is_success() {
-            true => self.parsed(&reply),
-            false => Err(self.refused(&reply)),
+        match self.parsed::<Value>(&reply) {
+            Ok(answer) if is_order && answer["action"].is_object() => Ok(answer),
+            parsed if reply.status().is_success() => parsed,
+            // A proxy may have passed the action on before it gave up.
+            Err(_) if is_order && reply.status().is_server_error() => Err(Problem::unknown(format!(
+                "{} answers with {}; whether it was carried out is not known",
+                self.address,
+                reply.status()
+            ))),
+            _ => Err(self.refused(&reply)),
         }
     }
 
     fn parsed<T: DeserializeOwned>(&self, reply: &Response<Bytes>) -> Result<T, Problem> {
-        serde_json::from_slice(reply.body()).map_err(|error| {
-            Problem::error(format!(
-                "{} does not answer as treekeeper serve does",
-                self.address
-            ))
-            .with_cause(error)
-        })
+        serde_json::from_slice(reply.body()).map_err(|error| self.strange(error))
+    }
+
+    fn strange(&self, error: serde_json::Error) -> Problem {
+        Problem::error(format!(
+            "{} does not answer as treekeeper serve does",
+            self.address
+        ))
+        .with_cause(error)
     }
 
     fn refused(&self, reply: &Response<Bytes>) -> Problem {
@@ -168,12 +232,35 @@ fn unanswered(error: HttpError, is_order: bool) -> Problem {
     problem.with_cause(error)
 }
 
-/// Returns the route of an order, which is its name, and its body.
+/// Returns that the outcome of an action is not known, and how to find it out.
+pub fn unknown_outcome(id: &str, why: &str) -> Problem {
+    let id = printable(id);
+    Problem::unknown(format!("the outcome of action {id} is not known: {why}")).with_hint(format!(
+        "it may still run: `treekeeper audit {id}` shows it, on any replica"
+    ))
+}
+
+/// Returns the route of an order and its body, without the defaults: a daemon of 0.2.0 refuses fields that it does not know.
 fn posted(what: &What, reason: Option<&str>) -> (String, Value) {
     // An order is an object of texts and flags, which always serializes.
-    let mut body = serde_json::to_value(what).unwrap_or_default();
-    let name = body.as_object_mut().and_then(|fields| fields.remove("order"));
-    body["reason"] = reason.into();
-    let route = name.as_ref().and_then(Value::as_str).unwrap_or_default();
-    (route.to_owned(), body)
+    let object = |value| {
+        if let Value::Object(fields) = value {
+            fields
+        } else {
+            Map::new()
+        }
+    };
+    let mut body = object(serde_json::to_value(what).unwrap_or_default());
+    let tag = body.remove("order").unwrap_or_default();
+    let overrides = body.remove("overrides").map(object).unwrap_or_default();
+    body.extend(
+        overrides
+            .into_iter()
+            .chain([("reason".to_owned(), reason.into())]),
+    );
+    body.retain(|_, value| {
+        !(value.is_null() || *value == false || value.as_array().is_some_and(Vec::is_empty))
+    });
+    let route = tag.as_str().unwrap_or_default().trim_end_matches("-with");
+    (route.to_owned(), Value::Object(body))
 }

@@ -1,6 +1,10 @@
 //! A request for one sync.
 
+use treekeeper_core::model::order::Overrides;
 use treekeeper_core::model::{Grants, Intent, OnDrift, ZnodePath};
+
+use super::problem::Problem;
+use super::znode_path::managed_root;
 
 /// What one sync is asked and permitted to do.
 #[derive(Clone, Debug, Default)]
@@ -19,4 +23,42 @@ pub struct SyncRequest {
     pub held: Vec<ZnodePath>,
     /// Overwrites without a backup.
     pub no_backup: bool,
+}
+
+impl SyncRequest {
+    /// Returns the request of a sync, or of a rollback, with these options.
+    ///
+    /// # Errors
+    /// Options that contradict each other; a path that cannot be taken over.
+    pub fn new(
+        intent: Intent,
+        revision: Option<String>,
+        overrides: &Overrides,
+    ) -> Result<SyncRequest, Problem> {
+        if overrides.repair
+            && overrides
+                .on_drift
+                .is_some_and(|asked| asked != OnDrift::Overwrite)
+        {
+            return Err(Problem::usage(
+                "--repair overwrites drift, so --on-drift can only be `overwrite`",
+            ));
+        }
+        let take_over = overrides.take_over.iter().map(|root| managed_root(root));
+        Ok(SyncRequest {
+            intent: if overrides.repair { Intent::Repair } else { intent },
+            grants: Grants {
+                force: overrides.force,
+                adopt: overrides.adopt,
+                rewind: overrides.allow_rewind,
+                prune_roots: overrides.prune_roots,
+                allow_delete: overrides.allow_delete,
+            },
+            take_over: take_over.collect::<Result<_, _>>()?,
+            revision,
+            on_drift: overrides.on_drift,
+            no_backup: overrides.no_backup,
+            ..SyncRequest::default()
+        })
+    }
 }

@@ -6,8 +6,11 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::backup::{Located, Original};
 use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::pauses::Pause;
+use treekeeper_core::model::utc;
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::operation::{Edit, EditOptions, Operation, Outcome, Receipt, Restore, Timestamp};
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::{Command, Line};
 
 use super::pause;
 use super::problem::Problem;
@@ -111,6 +114,22 @@ pub async fn pause_healing(
 /// Returns whether a restore was refused before it wrote anything, so that its pause has no purpose.
 pub fn is_untouched(receipt: &Receipt) -> bool {
     matches!(receipt.outcome, Outcome::Refused(_) | Outcome::LockHeld(_)) && receipt.transactions == 0
+}
+
+/// Returns how a restore ended; healing is held by `pause` if it was applied.
+pub fn conclusion(receipt: &Receipt, secrets: &[String], pause: Option<&Pause>) -> Conclusion {
+    let mut ended = Conclusion::of_receipt(receipt, secrets, Command::Edit, "Done");
+    ended
+        .lines
+        .extend(pause.and_then(|pause| pause_line(receipt, pause)));
+    ended
+}
+
+/// Returns the sentence about the pause of a restore that was applied.
+pub fn pause_line(receipt: &Receipt, pause: &Pause) -> Option<Line> {
+    let until = utc(pause.hold.until().unwrap_or(pause.at));
+    let text = format!("Healing of the restored znodes is paused until {until}.");
+    matches!(receipt.outcome, Outcome::Applied).then_some(Line::Text(text))
 }
 
 /// Ends the pause of a restore.

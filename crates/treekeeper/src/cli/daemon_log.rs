@@ -6,6 +6,8 @@ use tokio::sync::watch;
 use treekeeper_core::model::{listed, printable};
 use treekeeper_core::operation::{Event, Outcome, Receipt};
 use treekeeper_core::reconciler::Role;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::{Command, Line, ending, summary};
 
@@ -45,20 +47,27 @@ impl DaemonLog {
             Notice::Compared(drift) => self.compared(drift),
             Notice::Healed(receipt) => self.healed(receipt),
             Notice::Contested(paths) => contested(paths),
-            Notice::Away(problem) | Notice::Failed(_, _, problem) => say::problem_of(problem, Command::Serve),
+            Notice::Away(problem) => say::problem_of(problem, Command::Serve),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica leads."),
             Notice::Elected(Role::Standby) if !self.quiet => {
                 say::say("Another replica leads: this one looks and reports.");
             }
-            Notice::Obeyed(_, order) if !self.quiet => {
-                say::say(&format!("{} asks for: {}.", printable(&order.by), order.what));
-            }
-            Notice::Expired(_, order) => say::warning(&format!(
-                "an order of {} came to no leader in time: {}",
-                printable(&order.by),
-                order.what
+            Notice::Action(entry) => self.action(entry),
+            Notice::Elected(_) => {}
+        }
+    }
+
+    fn action(&self, entry: &AuditEntry) {
+        let (id, by) = (printable(&entry.id), printable(&entry.by));
+        match entry.state {
+            ActionState::Pending | ActionState::Succeeded if self.quiet => {}
+            ActionState::Pending => say::say(&format!("{by} asks for: {}.", printable(&entry.request))),
+            ActionState::Succeeded => say::say(&format!("Action {id} of {by} succeeded.")),
+            state => say::warning(&format!(
+                "action {id} of {by}, {}: {}",
+                state.as_str(),
+                entry.sentence()
             )),
-            Notice::Elected(_) | Notice::Obeyed(..) => {}
         }
     }
 

@@ -3,10 +3,10 @@
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Outcome, Receipt};
 use treekeeper_core::report::Command;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 use treekeeper_core::report::summary::{applied, notes};
 
-use super::exit::Exit;
 use super::global::Global;
 use super::lock_wait::LockWait;
 use super::operate::{operate, syncer};

@@ -1,9 +1,9 @@
 //! The end of an operation in the terminal: its messages, besides its data, and the exit code.
 
 use treekeeper_core::operation::Receipt;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, check, ending};
 
-use super::exit::Exit;
 use super::stdout::print_bytes;
 use super::{say, signals};
 use crate::app::Problem;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 
-use super::exit::Exit;
 use super::global::Global;
 use super::interrupt::Interrupts;
 use super::{reply, say};

@@ -1,10 +1,10 @@
 //! Runs stop, resume, pause and unpin, and reports how each ended.
 
 use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::interventions::{failure_lines, lines, next_steps, reply};
 
 use super::ending::print_late_signal;
-use super::exit::Exit;
 use super::global::Global;
 use super::runtime::block_on;
 use super::say;
@@ -13,7 +13,7 @@ use crate::app::actor::actor;
 use crate::app::{Problem, intervene as intervention};
 
 /// Carries out an intervention, and reports how it ended.
-pub fn intervene(global: &Global, mut command: Command) -> Result<Exit, Problem> {
+pub fn intervene(global: &Global, mut command: Command) -> Result<Conclusion, Problem> {
     let (settings, actor) = (global.settings()?, actor());
     let ending = block_on(async |cancel| {
         let mut link = intervention::open(&settings, &actor, &cancel).await?;
@@ -47,5 +47,5 @@ pub fn intervene(global: &Global, mut command: Command) -> Result<Exit, Problem>
     if failure_lines(&ending).is_none() {
         print_late_signal();
     }
-    Ok(Exit::of_intervention(&ending))
+    Ok(Conclusion::of_intervention(&ending, &[]))
 }

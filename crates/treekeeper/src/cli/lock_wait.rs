@@ -15,6 +15,12 @@ pub struct LockWait {
 }
 
 impl LockWait {
+    /// Returns the requested wait in milliseconds, as a daemon takes it.
+    pub fn milliseconds(self) -> Option<u64> {
+        self.lock_wait
+            .map(|wait| u64::try_from(wait.as_millis()).unwrap_or(u64::MAX))
+    }
+
     /// Returns the requested wait, if any.
     pub fn duration(self) -> Option<Duration> {
         self.lock_wait

@@ -29,6 +29,11 @@ pub fn chosen() -> Option<LogFormat> {
     CHOSEN.get().copied()
 }
 
+/// Returns the time as a log has it.
+pub fn time(now: Timestamp) -> String {
+    now.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
+}
+
 #[derive(Serialize)]
 struct Entry<'a> {
     time: &'a str,
@@ -41,7 +46,7 @@ struct Entry<'a> {
 impl LogFormat {
     /// Returns the lines of a message, the last one without its end.
     pub fn render(self, now: Timestamp, level: &str, code: Option<Code>, message: &str) -> String {
-        let time = now.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string();
+        let time = time(now);
         let message = message.trim_end();
         match self {
             LogFormat::Text => {

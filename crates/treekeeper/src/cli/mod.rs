@@ -4,6 +4,7 @@
 //! what they own. A command assembles values, calls a use case of `app`, and prints the result. Only this
 //! module knows clap, terminals, exit codes and the in-memory server.
 
+mod action;
 mod arguments;
 mod commands;
 mod config_pages;
@@ -13,7 +14,6 @@ mod daemon_log;
 mod demo;
 mod edit;
 mod ending;
-mod exit;
 mod fold;
 #[cfg(any(feature = "agent", feature = "serve"))]
 mod foreground;
@@ -29,7 +29,6 @@ mod log_format;
 mod on_drift;
 mod operate;
 mod original;
-mod pauses;
 mod plan_view;
 mod process_limits;
 mod progress_line;
@@ -50,6 +49,7 @@ use std::process::ExitCode;
 
 use clap::CommandFactory;
 use treekeeper_core::model::{printable, unprintable};
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use arguments::Arguments;
@@ -59,11 +59,10 @@ use commands::agent;
 use commands::demo as demo_command;
 #[cfg(feature = "serve")]
 use commands::serve;
-use commands::{Command, activity, apply, blame, capture, completions, config};
+use commands::{Command, activity, apply, audit, blame, capture, completions, config};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
 use commands::{ln, lock, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set};
 use commands::{status, stop, sync, token, tree, unpin, validate};
-use exit::Exit;
 use global::Global;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
@@ -83,10 +82,7 @@ pub fn main() -> ExitCode {
         }
         Exit::from(problem.kind)
     });
-    match signals::arrived() {
-        None => exit.into(),
-        Some(signal) => signal.exit().into(),
-    }
+    ExitCode::from(signals::arrived().map_or(exit, |signal| signal.exit()) as u8)
 }
 
 /// Returns whether a program reads standard output: known even where the command line makes no sense.
@@ -115,7 +111,7 @@ fn answer(error: &clap::Error) -> ExitCode {
     if wants_json() {
         let _ = stdout::print_json(&reply::of_usage(error));
     }
-    Exit::Usage.into()
+    ExitCode::from(Exit::Usage as u8)
 }
 
 /// Refuses a znode's path where a directory of the repository belongs: the command would work on another znode.
@@ -147,6 +143,7 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
         #[cfg(feature = "serve")]
         Command::Serve(options) => serve::run(&global, &options),
         Command::Hosts(options) => hosts::run(&global, &options),
+        Command::Audit(options) => audit::run(&global, &options),
         Command::Activity(options) => activity::run(&global, &options),
         Command::Token(options) => token::run(&global, &options),
         #[cfg(feature = "agent")]

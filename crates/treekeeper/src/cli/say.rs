@@ -3,6 +3,7 @@
 //! Data goes to standard output (`stdout`). Only the log lines of docs/migration.md begin with a LEVEL word.
 
 use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstyle::Style;
 use jiff::Timestamp;
@@ -15,14 +16,36 @@ use super::terminal::{DIM, RED, YELLOW};
 use super::{fold, letters, log_format};
 use crate::app::{Kind, Problem};
 
+/// Whether lines for people begin with the time; those of `--log-format` have it anyway.
+static HAS_TIMESTAMPS: AtomicBool = AtomicBool::new(false);
+
 /// Writes a line to standard error; ignores a closed pipe.
 fn write(line: &str) {
-    let _ = writeln!(anstream::stderr().lock(), "{}", letters::fit(line));
+    let mut line = letters::fit(line).into_owned();
+    if HAS_TIMESTAMPS.load(Ordering::Relaxed) {
+        let time = log_format::time(Timestamp::now());
+        line = format!("{time} {}", line.replace('\n', &format!("\n{time} ")));
+    }
+    write_bare(&line);
+}
+
+fn write_bare(line: &str) {
+    let _ = writeln!(anstream::stderr().lock(), "{line}");
+}
+
+/// Writes the line that scripts parse, without a timestamp unless the log is JSON; every later line has one.
+#[cfg(feature = "serve")]
+pub fn begin_daemon_log(line: &str) {
+    match log_format::chosen() {
+        Some(log_format::LogFormat::Json) => say(line),
+        _ => write_bare(line),
+    }
+    HAS_TIMESTAMPS.store(log_format::chosen().is_none(), Ordering::Relaxed);
 }
 
 /// Writes a sentence to standard error, folded to the width of the terminal.
 fn write_folded(line: &str, indent: usize) {
-    match fold::columns_of(&std::io::stderr()) {
+    match fold::columns_of(&std::io::stderr()).filter(|_| !HAS_TIMESTAMPS.load(Ordering::Relaxed)) {
         Some(columns) => fold::fold(line, columns, indent)
             .iter()
             .for_each(|line| write(line)),

@@ -3,37 +3,53 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use serde::Deserialize;
 use serde_json::Value;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::order::What;
-use treekeeper_core::model::printable;
+use treekeeper_core::model::{printable, shell_word};
+use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
+use treekeeper_core::report::audit::{AuditEntry, AuditReport};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::{Published, PublishedPlan};
 
-use super::exit::Exit;
 use super::global::Global;
 use super::runtime::block_on;
 use super::say;
 use super::stdout::{print_folded, print_json, print_text};
 use crate::app::Problem;
 use crate::app::config::{LISTEN, SecretPlace, read_text};
-use crate::app::remote::{Remote, RemoteOptions};
+use crate::app::remote::{Remote, RemoteOptions, unknown_outcome};
 use crate::http::Authorities;
 
 /// Holds the token where no file does.
 const TOKEN: &str = "TREEKEEPER_TOKEN";
 
+/// The commands that messages suggest and that take `--server`.
+const REMOTE_COMMANDS: [&str; 12] = [
+    "activity", "audit", "diff", "history", "hosts", "plan", "restore", "resume", "rollback", "status",
+    "sync", "unpin",
+];
+
+/// Whether a command waits for an action that is queued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Waiting {
+    ForOutcome,
+    No,
+}
+
 /// The daemon that is asked.
 #[derive(Clone, Debug, Args)]
 pub struct ServerArgs {
     /// Ask `treekeeper serve` at this address: needs a token, but neither ZooKeeper nor git
-    #[arg(long, value_name = "URL")]
+    #[arg(long, global = true, value_name = "URL")]
     server: Option<String>,
     /// File with the token for --server [default: the token in TREEKEEPER_TOKEN]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, global = true, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// File with the authorities that sign the server's certificate [default: those that the system trusts]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, global = true, value_name = "FILE")]
     server_ca: Option<PathBuf>,
 }
 
@@ -63,6 +79,21 @@ impl ServerArgs {
         }
     }
 
+    /// Returns the flags that make another command ask the same daemon.
+    fn flags(&self, url: &str) -> String {
+        let files = [
+            ("--token-file", &self.token_file),
+            ("--server-ca", &self.server_ca),
+        ];
+        let files = files
+            .into_iter()
+            .filter_map(|(flag, file)| Some((flag, file.as_ref()?.display().to_string())));
+        let flags = [("--server", url.to_owned())].into_iter().chain(files);
+        flags
+            .map(|(flag, value)| format!(" {flag} {}", shell_word(&value)))
+            .collect()
+    }
+
     fn at(&self, url: &str, global: &Global) -> Result<Daemon, Problem> {
         let token = match &self.token_file {
             Some(file) => Some(SecretPlace::File(file.clone()).read("--token-file")?),
@@ -79,6 +110,7 @@ impl ServerArgs {
         })?;
         Ok(Daemon {
             remote,
+            flags: self.flags(url),
             is_json: global.json,
             is_quiet: global.quiet,
         })
@@ -88,6 +120,8 @@ impl ServerArgs {
 /// A daemon that a command asks, and how its answers are printed.
 pub struct Daemon {
     remote: Remote,
+    /// The flags that name it.
+    flags: String,
     is_json: bool,
     is_quiet: bool,
 }
@@ -102,35 +136,76 @@ impl Daemon {
         let published: Published = parsed(report.clone())?;
         match self.is_json {
             true => print_json(&report)?,
-            false => print_folded(&published.text())?,
+            false => print_folded(&self.with_flags(&published.text()))?,
         }
         Ok(published)
     }
 
-    /// Prints what a sync would do, or what others have changed; returns whether there is anything.
+    /// Prints what a sync, rollback or restore would do, or what others have changed; returns it.
     ///
     /// # Errors
     /// See [`Daemon::print_status`].
-    pub fn print_plan(&self, name: &str) -> Result<bool, Problem> {
-        if self.is_json {
-            let report = self.read(name)?;
-            let plan: PublishedPlan = parsed(report.clone())?;
-            // Without a plan the answer says why, as that to any other failure.
-            return match plan.is_made() {
-                true => print_json(&report).map(|()| plan.differs()),
-                false => Err(unplanned(&plan)),
-            };
-        }
-        let plan: PublishedPlan = parsed(self.read(&format!("{name}?text=true"))?)?;
+    pub fn print_plan(&self, name: &str, parameters: &[(&str, &str)]) -> Result<PublishedPlan, Problem> {
+        let report = self.read_for_printing(name, parameters)?;
+        let plan: PublishedPlan = parsed(report.clone())?;
+        // Without a plan the answer says why, as that to any other failure.
         if !plan.is_made() {
             return Err(unplanned(&plan));
+        }
+        if self.is_json {
+            return print_json(&report).map(|()| plan);
         }
         print_text(&plan.text())?;
         say::warnings(&plan.warnings);
         for reason in &plan.reasons {
             say::warning(&format!("a sync would be refused now: {}", printable(reason)));
         }
-        Ok(plan.differs())
+        Ok(plan)
+    }
+
+    /// Prints a report as the local command does; `nothing` is said if its text is empty.
+    ///
+    /// # Errors
+    /// See [`Daemon::print_status`].
+    pub fn print_report(
+        &self,
+        name: &str,
+        parameters: &[(&str, &str)],
+        nothing: &str,
+    ) -> Result<Exit, Problem> {
+        let report = self.read_for_printing(name, parameters)?;
+        match report["text"].as_str() {
+            _ if self.is_json => print_json(&report)?,
+            None => {
+                return Err(Problem::error("this daemon is too old to send the text")
+                    .with_hint("use --json, or upgrade it"));
+            }
+            Some("") => say::say(nothing),
+            Some(text) => {
+                let lines: String = text
+                    .lines()
+                    .map(|line| printable(line).into_owned() + "\n")
+                    .collect();
+                print_text(&self.with_flags(&lines))?;
+            }
+        }
+        Ok(Exit::Done)
+    }
+
+    /// Reads the audit log.
+    ///
+    /// # Errors
+    /// No answer, or a refusal.
+    pub fn audit(&self) -> Result<AuditReport, Problem> {
+        parsed(self.read("audit")?)
+    }
+
+    /// Reads one action.
+    ///
+    /// # Errors
+    /// No answer, or a refusal.
+    pub fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
+        until_interrupted(self.remote.action(id))
     }
 
     /// Prints what the daemon did and heard.
@@ -150,43 +225,83 @@ impl Daemon {
         Ok(Exit::Done)
     }
 
-    /// Gives an order, and prints what came of it as far as that is known.
+    /// Submits an action, waits for its outcome unless `waiting` says otherwise, and ends as the local command would.
     ///
     /// # Errors
-    /// See [`Daemon::print_status`].
-    pub fn order(&self, what: &What, reason: Option<&str>) -> Result<Exit, Problem> {
-        let taken = block_on(async |cancel| {
-            let taken = cancel.run_until_cancelled(self.remote.order(what, reason)).await;
-            taken.unwrap_or_else(|| Err(interrupted()))
-        })?;
+    /// See [`Daemon::print_status`]; an outcome that is not known.
+    pub fn order(&self, what: &What, reason: Option<&str>, waiting: Waiting) -> Result<Exit, Problem> {
+        let answer = until_interrupted(self.remote.order(what, reason))?;
+        let Ok(mut entry) = AuditEntry::deserialize(&answer["action"]) else {
+            return self.of_old_daemon(what, &answer, waiting);
+        };
+        if entry.is_pending() && waiting == Waiting::ForOutcome {
+            entry = block_on(async |cancel| {
+                let ended = cancel.run_until_cancelled(self.remote.outcome(&entry.id)).await;
+                ended.unwrap_or_else(|| Err(unknown_outcome(&entry.id, "interrupted while waiting")))
+            })?;
+        }
+        let exit = entry.exit_code.map_or(Exit::Done, Exit::from_number);
+        let mut lines = entry.lines();
+        if entry.is_pending() {
+            let id = printable(&entry.id);
+            lines.push(Line::Text(format!(
+                "Action {id} is queued: `treekeeper audit {id}` shows its outcome."
+            )));
+        }
         if self.is_json {
-            print_json(&taken)?;
-            return Ok(Exit::Done);
+            print_json(&entry.reply())?;
         }
-        if self.is_quiet {
-            return Ok(Exit::Done);
+        lines.retain(|line| exit != Exit::Done || !self.is_quiet || matches!(line, Line::Warning(_)));
+        lines
+            .into_iter()
+            .for_each(|line| say::line(&line.map(|text| self.with_flags(text))));
+        Ok(exit)
+    }
+
+    /// A daemon of 0.2.0 answers once it has done an intervention, and reports no outcome of what it queues.
+    fn of_old_daemon(&self, what: &What, answer: &Value, waiting: Waiting) -> Result<Exit, Problem> {
+        if waiting == Waiting::ForOutcome && matches!(what, What::Sync { .. } | What::Rollback { .. }) {
+            return Err(Problem::unknown(
+                "the action was queued, but this daemon is too old to report its outcome",
+            )
+            .with_hint("upgrade the daemon, or pass --no-wait; `treekeeper activity` shows what it does"));
         }
-        let id = taken["order"].as_str().unwrap_or_default();
-        // It was taken, whatever becomes of this request.
-        let report = self.read("activity").and_then(parsed::<ActivityReport>);
-        let activities = report.map(|report| report.activities).unwrap_or_default();
-        let of_order = activities
-            .iter()
-            .filter(|activity| activity.order.as_deref() == Some(id));
-        let texts: Vec<&str> = of_order.map(|activity| activity.text.as_str()).collect();
-        match texts.is_empty() {
-            true => say::say("It was accepted: `treekeeper activity --server URL` shows what becomes of it."),
-            false => texts.iter().for_each(|text| say::say(&printable(text))),
+        if self.is_json {
+            print_json(answer)?;
+        } else if !self.is_quiet {
+            say::say(&format!("Accepted: {what}."));
         }
         Ok(Exit::Done)
     }
 
-    fn read(&self, name: &str) -> Result<Value, Problem> {
-        block_on(async |cancel| {
-            let read = cancel.run_until_cancelled(self.remote.read(name)).await;
-            read.unwrap_or_else(|| Err(interrupted()))
-        })
+    /// Adds the flags that name this daemon to the commands that a text suggests, so that they work as they are printed.
+    fn with_flags(&self, text: &str) -> String {
+        let with = |part: &str| {
+            let mut words = part.split(' ');
+            let takes_them = words.next() == Some("treekeeper")
+                && words.next().is_some_and(|name| REMOTE_COMMANDS.contains(&name));
+            format!("{part}{}", if takes_them { &self.flags[..] } else { "" })
+        };
+        text.split('`').map(with).collect::<Vec<_>>().join("`")
     }
+
+    fn read(&self, name: &str) -> Result<Value, Problem> {
+        until_interrupted(self.remote.read(name))
+    }
+
+    fn read_for_printing(&self, name: &str, parameters: &[(&str, &str)]) -> Result<Value, Problem> {
+        let text = [("text", if self.is_json { "" } else { "true" })];
+        until_interrupted(self.remote.read_with(name, &[parameters, &text].concat()))
+    }
+}
+
+fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+    block_on(async |cancel| {
+        cancel
+            .run_until_cancelled(request)
+            .await
+            .unwrap_or_else(|| Err(interrupted()))
+    })
 }
 
 fn parsed<T: serde::de::DeserializeOwned>(report: Value) -> Result<T, Problem> {

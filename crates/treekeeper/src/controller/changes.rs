@@ -43,6 +43,7 @@ impl Topic {
     pub(super) fn differing(old: &DaemonReport, new: &DaemonReport) -> Vec<Topic> {
         let as_new = DaemonReport {
             observed_at: new.observed_at.clone(),
+            observed: new.observed.clone(),
             ..old.clone()
         };
         let changed = |topic: &Topic| match topic {
@@ -100,7 +101,7 @@ impl Changes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use treekeeper_core::report::daemon::Known;
+    use treekeeper_core::report::known::Known;
 
     #[test]
     fn a_reader_learns_what_changed_since_it_read() {

@@ -8,27 +8,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::order::{Hold, Order, What};
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_MAX, REQUESTS_PATH, order_name};
-use treekeeper_core::report::{Line, interventions};
+use treekeeper_core::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, order_name};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::interventions;
 
-use super::asked::{Asked, OrderId};
+use super::asked::{Asked, Submitted};
+use super::changes::Topic;
 use super::journal::Journal;
-use super::notice::{of_done_order, of_order};
+use super::notice::aborted;
 use super::{Settings, Snapshot};
-use crate::app::{Kind, Problem, intervene, pause};
+use crate::app::{Kind, Problem, audit, hosts, intervene, pause};
 use crate::engine::{Access, Link};
+use crate::progress::NOTE;
 use crate::zk;
 
 /// Orders that are carried out at once.
 const DOING_MAX: usize = 16;
 /// How long those may take that are carried out when the daemon ends.
 const ENDED_WITHIN: Duration = Duration::from_millis(500);
+/// How long an answer waits for its audit entry, so that the log usually has it by then.
+const RECORDED_WITHIN: Duration = Duration::from_millis(500);
+
+/// What the desk did with an order.
+enum Taken {
+    Queued,
+    Done(Conclusion),
+    NotDone(Conclusion, Problem),
+}
 
 /// Where orders are taken.
 pub(super) struct Desk {
@@ -58,26 +71,55 @@ impl Desk {
         let _ = tokio::time::timeout(ENDED_WITHIN, rest).await;
     }
 
-    async fn answer(&self, Asked { id, order, answer }: Asked) {
-        let (done, link) = match &order.what {
+    async fn answer(&self, Asked { entry, order, answer }: Asked) {
+        let mut link = None;
+        let taken = match &order.what {
             // Without a session, so that it also ends what hangs.
             What::Abort if self.snapshot.borrow().is_leader => {
-                self.aborts.send_replace(());
-                (Ok("the running operation ends".to_owned()), None)
+                let is_running = self.aborts.send(()).is_ok();
+                Ok(Taken::Done(aborted(is_running)))
             }
             _ => match self.open(&order.by).await {
-                Ok(mut link) => (on_session(&mut link, &order, &id).await, Some(link)),
-                Err(problem) => (Err(problem), None),
+                Ok(opened) => on_session(link.insert(opened), &order, &entry.id).await,
+                Err(problem) => Err(problem),
             },
         };
-        self.journal.note(match &done {
-            Ok(became) => of_done_order(&id, &order, became),
-            Err(problem) => of_order(&id, &order, problem.message()),
-        });
-        // First, so that a session that is slow to close can't make a known outcome an unknown one.
-        let _ = answer.send(done.map(drop));
+        let (entry, problem) =
+            match taken.unwrap_or_else(|problem| Taken::NotDone((&problem).into(), problem)) {
+                Taken::Queued => (entry, None),
+                Taken::Done(ended) => (entry.concluded(&ended, Timestamp::now()), None),
+                Taken::NotDone(ended, problem) => (entry.concluded(&ended, Timestamp::now()), Some(problem)),
+            };
+        self.journal.note_action(&entry);
+        let (recorded, is_recorded) = oneshot::channel::<()>();
+        let answering = async {
+            let _ = tokio::time::timeout(RECORDED_WITHIN, is_recorded).await;
+            let _ = answer.send(Submitted {
+                entry: entry.clone(),
+                problem,
+            });
+        };
+        let recording = async {
+            self.record(link.as_ref(), &entry).await;
+            drop(recorded);
+        };
+        tokio::join!(answering, recording);
         if let Some(link) = link {
             link.close().await;
+        }
+    }
+
+    async fn record(&self, link: Option<&Link>, entry: &AuditEntry) {
+        let connection = self.settings.borrow().syncer.connection.clone();
+        let recorded = match link {
+            Some(link) => audit::record(link.session(), entry).await,
+            None => audit::record_at(&connection, entry).await,
+        };
+        match recorded {
+            Ok(()) => self.journal.changed(&[Topic::Activity]),
+            Err(problem) => {
+                tracing::warn!(target: NOTE, "action {} is not in the audit log: {problem}", entry.id)
+            }
         }
     }
 
@@ -88,54 +130,79 @@ impl Desk {
     }
 }
 
-/// Carries out an order, or records it for the leader; returns what came of it, in words.
-async fn on_session(link: &mut Link, order: &Order, id: &OrderId) -> Result<String, Problem> {
-    let reason = order.reason.clone();
-    match &order.what {
-        What::Stop => intervened(link, Command::Stop { reason }, &order.by).await,
+/// Carries out an order, or queues it for the leader.
+async fn on_session(link: &mut Link, order: &Order, id: &str) -> Result<Taken, Problem> {
+    let (reason, by) = (order.reason.clone(), order.by.as_str());
+    let text = match &order.what {
+        What::Stop => return intervened(link, Command::Stop { reason }, by).await,
         What::Resume { version, force } => {
             let (version, force) = (version.clone(), *force);
-            intervened(link, Command::Resume { version, force }, &order.by).await
+            return intervened(link, Command::Resume { version, force }, by).await;
         }
-        What::Unpin => intervened(link, Command::Unpin, &order.by).await,
-        What::Pause(Hold::Hosts) => intervened(link, Command::Pause, &order.by).await,
+        What::Unpin => return intervened(link, Command::Unpin, by).await,
+        What::Pause(Hold::Hosts) => return intervened(link, Command::Pause, by).await,
         What::Pause(hold) => {
             let added = Pause {
                 hold: hold.clone(),
-                by: order.by.clone(),
+                by: by.to_owned(),
                 reason,
                 at: Timestamp::now(),
             };
-            pause::pause(link.session(), &added).await
+            pause::pause(link.session(), &added).await?
+        }
+        What::Drain { host, end } => {
+            let changed = hosts::drain(link.session(), host, (!end).then_some(by)).await?;
+            hosts::drained(host, *end, changed)
+        }
+        What::RemoveHost { host } => {
+            hosts::remove(link.session(), host).await?;
+            hosts::removed(host)
         }
         What::Sync { .. }
-        | What::SyncCommit { .. }
+        | What::SyncWith { .. }
         | What::Rollback { .. }
+        | What::RollbackWith { .. }
+        | What::Restore { .. }
         | What::Heal { .. }
         | What::HealCommit { .. }
-        | What::Abort => record(link, order, id).await,
-    }
+        | What::Abort => return queue(link, order, id).await,
+    };
+    Ok(Taken::Done(Conclusion::done(text)))
 }
 
-/// Records an order for the leader.
-async fn record(link: &Link, order: &Order, id: &OrderId) -> Result<String, Problem> {
+/// Queues an order for the leader.
+async fn queue(link: &Link, order: &Order, id: &str) -> Result<Taken, Problem> {
     let session = link.session();
     if zk::list_own(session, REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
         return Err(Problem::busy(format!(
-            "{REQUESTS_MAX} orders wait for the leader already"
+            "{REQUESTS_MAX} actions wait for the leader already"
         )));
     }
-    let name = match order.what {
-        What::Abort => ABORT.to_owned(),
-        _ => order_name(id.as_str()),
+    let is_abort = order.what == What::Abort;
+    let name = if is_abort {
+        ABORT.to_owned()
+    } else {
+        order_name(id)
     };
-    let data = serde_json::to_vec(order).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-    zk::create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await?;
-    Ok("given to the leader".to_owned())
+    let stored = Identified {
+        id: id.to_owned(),
+        order: Box::new(order.clone()),
+    };
+    let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+    match zk::create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
+        Ok(false) if is_abort => Ok(Taken::Done(Conclusion::done(
+            "Nothing to do: another abort is queued already.",
+        ))),
+        Ok(_) => Ok(Taken::Queued),
+        Err(error @ (zk::ZkError::Deadline { .. } | zk::ZkError::SessionLost(_))) => Err(Problem::unknown(
+            format!("{error}; the action may or may not be queued"),
+        )),
+        Err(error) => Err(error.into()),
+    }
 }
 
-/// Carries out an intervention and returns what came of it, in words.
-async fn intervened(link: &mut Link, mut command: Command, by: &str) -> Result<String, Problem> {
+/// Carries out an intervention.
+async fn intervened(link: &mut Link, mut command: Command, by: &str) -> Result<Taken, Problem> {
     if let Command::Resume {
         version: Some(version),
         ..
@@ -145,19 +212,15 @@ async fn intervened(link: &mut Link, mut command: Command, by: &str) -> Result<S
         *version = intervene::named_version(link, std::mem::take(version), None).await?;
     }
     let ending = intervene::intervene(link, command, by, &CancellationToken::new()).await;
-    match &ending {
-        Ending::Refused(refusal) => Err(Problem::of(Kind::Refused, refusal.into())),
-        Ending::Failed(failure) => Err(failure.clone().into()),
-        Ending::Unknown(doubt) => Err(Problem::of(Kind::Unknown, doubt.into())),
-        _ => Ok(words(&interventions::lines(&ending))),
+    let mut after = Vec::new();
+    if matches!(ending, Ending::Resumed { .. }) {
+        after = interventions::next_steps(&intervene::hosts(link).await);
     }
-}
-
-/// Returns the sentences of a report, without next steps.
-fn words(lines: &[Line]) -> String {
-    let texts = lines.iter().filter_map(|line| match line {
-        Line::Text(text) | Line::Warning(text) => Some(text.as_str()),
-        Line::Hint(_) | Line::Problem { .. } => None,
-    });
-    texts.collect::<Vec<_>>().join(" ")
+    let ended = Conclusion::of_intervention(&ending, &after);
+    Ok(match &ending {
+        Ending::Refused(refusal) => Taken::NotDone(ended, Problem::of(Kind::Refused, refusal.into())),
+        Ending::Failed(failure) => Taken::NotDone(ended, failure.clone().into()),
+        Ending::Unknown(doubt) => Taken::NotDone(ended, Problem::of(Kind::Unknown, doubt.into())),
+        _ => Taken::Done(ended),
+    })
 }

@@ -6,19 +6,22 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::order::Order;
+use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityReport;
-use treekeeper_core::report::daemon::{DaemonReport, Known};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::daemon::DaemonReport;
+use treekeeper_core::report::known::Known;
 
-use super::asked::{Asked, OrderId};
+use super::asked::{Asked, Submitted};
 use super::changes::Changes;
 use super::journal::{Journal, Note};
 use super::{Measures, Settings};
-use crate::app::Problem;
+use crate::app::{Problem, audit};
 
 /// How long the daemon may show no sign of life.
 const SILENT_MAX: Duration = Duration::from_secs(60);
 
-/// How long a person waits for the result of an order; after that it is unknown, until an activity tells it.
+/// How long a person waits for the result of an order; after that it is unknown, until the audit log has it.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
 
 /// What the daemon has published last.
@@ -84,30 +87,32 @@ impl Handle {
         let _ = self.hook.try_send(());
     }
 
-    /// Takes an order, and returns its id once it is done or recorded for the leader; activities name it.
-    ///
-    /// # Errors
-    /// A cluster that refuses it, or that can't be reached; an unknown outcome, if the cluster has not answered within
-    /// 4 s or the daemon ends meanwhile.
-    pub async fn order(&self, order: Order) -> Result<OrderId, Problem> {
+    /// Takes an order, and returns once it is done or queued for the leader. Its outcome is unknown if the cluster has not
+    /// answered within 4 s or the daemon ends meanwhile.
+    pub async fn order(&self, order: Order) -> Submitted {
         let (answer, answered) = oneshot::channel();
-        let id = OrderId::new();
+        let entry = AuditEntry::of(&audit::new_id(), Timestamp::now(), &order);
         let asked = Asked {
-            id: id.clone(),
+            entry: entry.clone(),
             order,
             answer,
         };
         let carried_out = async {
             let sent = self.orders.send(asked).await;
             sent.map_err(|_| Problem::error("the daemon ends"))?;
-            answered
-                .await
-                .unwrap_or_else(|_| Err(unconfirmed("before the daemon ended")))
+            answered.await.map_err(|_| unconfirmed("before the daemon ended"))
         };
-        match tokio::time::timeout(ANSWERED_WITHIN, carried_out).await {
-            Ok(done) => done.map(|()| id),
-            Err(_) => Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs()))),
-        }
+        let in_time = tokio::time::timeout(ANSWERED_WITHIN, carried_out).await;
+        let late = |_| Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs())));
+        in_time.unwrap_or_else(late).unwrap_or_else(|problem| Submitted {
+            entry: entry.concluded(&(&problem).into(), Timestamp::now()),
+            problem: Some(problem),
+        })
+    }
+
+    /// Returns a recent action that this replica has taken or carried out, even if the audit log could not be written.
+    pub fn action(&self, id: &str) -> Option<AuditEntry> {
+        self.journal.action(id)
     }
 
     /// Returns what was published last.

@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use treekeeper_core::model::utc;
+use treekeeper_core::model::{printable, utc};
+use treekeeper_core::report::audit::AuditEntry;
 
 use tokio::sync::watch;
 use treekeeper_core::operation::Timestamp;
@@ -12,6 +13,8 @@ use super::changes::{Changes, Topic};
 
 /// Activities that are kept.
 const KEPT_MAX: usize = 500;
+/// Actions that are kept, for callers that wait while the audit log cannot be written.
+const ACTIONS_MAX: usize = 100;
 
 /// An activity that is to be noted.
 #[derive(Clone, Debug)]
@@ -35,12 +38,23 @@ impl Note {
             commit: None,
         }
     }
+
+    /// Returns the note of an action.
+    pub(super) fn of_action(entry: &AuditEntry) -> Note {
+        Note {
+            by: Some(printable(&entry.by).into_owned()),
+            order: Some(entry.id.clone()),
+            commit: entry.commit.clone(),
+            ..Note::new(ActivityKind::Order, sentence(&entry.sentence()))
+        }
+    }
 }
 
 /// The activities, and who waits for news.
 #[derive(Debug)]
 pub(super) struct Journal {
     activities: Mutex<VecDeque<Activity>>,
+    actions: Mutex<VecDeque<AuditEntry>>,
     changes: watch::Sender<Changes>,
 }
 
@@ -48,6 +62,7 @@ impl Journal {
     pub(super) fn new() -> Journal {
         Journal {
             activities: Mutex::default(),
+            actions: Mutex::default(),
             changes: watch::Sender::new(Changes::new()),
         }
     }
@@ -87,6 +102,22 @@ impl Journal {
         }
     }
 
+    /// Notes that an action was queued or has ended.
+    pub(super) fn note_action(&self, entry: &AuditEntry) {
+        let mut actions = self.actions.lock().unwrap_or_else(PoisonError::into_inner);
+        actions.push_front(entry.clone());
+        actions.truncate(ACTIONS_MAX);
+        drop(actions);
+        self.note(Note::of_action(entry));
+    }
+
+    /// Returns an action that was noted, with its outcome if that was.
+    pub(super) fn action(&self, id: &str) -> Option<AuditEntry> {
+        let actions = self.actions.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = actions.iter().filter(|entry| entry.id == id);
+        noted.min_by_key(|entry| entry.is_pending()).cloned()
+    }
+
     /// Returns the activities, newest last.
     pub(super) fn activities(&self) -> Vec<Activity> {
         self.lock().iter().cloned().collect()
@@ -109,9 +140,32 @@ impl Journal {
     }
 }
 
+/// Returns a text as a sentence; a commit or a path at its beginning stays as it is.
+pub(super) fn sentence(text: &str) -> String {
+    let text = text.trim_end_matches('.');
+    let first = text.split(' ').next().unwrap_or_default();
+    if first.contains(|character: char| character.is_ascii_digit()) {
+        return format!("{text}.");
+    }
+    let mut rest = text.chars();
+    let first = rest.next().map(|first| first.to_uppercase().to_string());
+    format!("{}{}.", first.unwrap_or_default(), rest.as_str())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sentence_begins_with_a_capital_and_a_commit_with_none() {
+        let said = |text| sentence(text);
+        assert_eq!(said("git is away"), "Git is away.");
+        assert_eq!(
+            said("d696d387f33a is not deployed."),
+            "d696d387f33a is not deployed."
+        );
+        assert_eq!(said(""), ".");
+    }
 
     #[test]
     fn the_last_activities_are_kept_and_their_ids_grow() {

@@ -4,13 +4,17 @@
 //! writes only through the operations of `app`, and prints nothing: whoever runs it is sent notices.
 
 mod asked;
+mod board;
 mod changes;
 mod desk;
 mod drift;
 mod handle;
+mod heal;
 mod journal;
+mod look;
 mod measures;
 mod notice;
+mod observer;
 mod orders;
 mod planner;
 mod reader;
@@ -26,16 +30,19 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::reconciler::{Event, Heals, Moment, Reconciler, Schedule, Step};
-use treekeeper_core::report::daemon::Known;
+use treekeeper_core::report::drift::Compared;
+use treekeeper_core::report::known::Known;
 
 use crate::app::repository::Repository;
 use crate::app::syncer::Syncer;
 use crate::engine::{CacheClient, CacheRequest, Link};
 use crate::zk::Watching;
+use board::Board;
 use desk::Desk;
 use journal::Journal;
+use orders::Queued;
 
-pub use asked::OrderId;
+pub use asked::Submitted;
 pub use changes::{Changes, Topic};
 pub use handle::{Counters, Handle, Snapshot};
 pub use journal::Note;
@@ -66,7 +73,7 @@ pub struct Daemon {
     reconciler: Reconciler,
     started: Instant,
     hooks: Receiver<()>,
-    published: watch::Sender<Snapshot>,
+    board: Arc<Board>,
     notices: Sender<Notice>,
     journal: Arc<Journal>,
     measures: Measures,
@@ -75,17 +82,23 @@ pub struct Daemon {
     /// What readers ask of its watch cache.
     borrowers: Receiver<CacheRequest>,
     known: Known,
+    /// A time up to which the running work has accounted for every write to the tree; RFC 3339.
+    accounted_at: Option<String>,
+    /// The commit that the known drift is measured against.
+    compared: Option<Compared>,
+    /// Its roots that the state does not list.
+    unlisted_roots: Vec<String>,
     /// What was healed; a new leader reads first what the one before has left.
     heals: Option<Heals>,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// What waits for the leader, which this replica is.
-    orders: VecDeque<(OrderId, Box<Order>)>,
+    orders: VecDeque<Queued>,
     /// Ends the running operation, and whether that happened to the last one.
     aborts: watch::Sender<()>,
     was_aborted: bool,
     /// What reports changes of others, where the servers can.
-    watching: Option<Watching>,
+    watching: Option<Arc<Watching>>,
     /// The last session whose servers refused persistent watches: the warning is given once for each.
     unwatched_session: Option<i64>,
     /// Takes orders beside the work.
@@ -136,13 +149,16 @@ impl Daemon {
             reconciler: Reconciler::new(schedule, seed, Moment::ZERO),
             started: Instant::now(),
             hooks,
-            published,
+            board: Arc::new(Board::new(published, Arc::clone(&journal))),
             notices,
             journal,
             measures,
             link: None,
             borrowers: CacheClient::new().1,
             known: Known::default(),
+            accounted_at: None,
+            compared: None,
+            unlisted_roots: Vec::new(),
             heals: None,
             drifted: Arc::default(),
             orders: VecDeque::new(),
@@ -179,6 +195,10 @@ impl Daemon {
                     let now = self.now();
                     self.reconciler.ended(work, ending, now);
                     self.known.is_stalled = self.reconciler.is_stalled(now);
+                    self.known.is_unverified = self.reconciler.is_unverified();
+                    if let Some(at) = self.accounted_at.take().filter(|_| !self.known.is_unverified) {
+                        self.known.drift_at = Some(at).filter(|_| self.reconciler.is_comparing());
+                    }
                     self.publish();
                 }
             }
@@ -202,16 +222,16 @@ impl Daemon {
             () = tokio::time::sleep(time) => {}
             Some(()) = self.hooks.recv() => self.heard(),
             Ok(()) = self.settings.changed() => self.settings.mark_changed(),
-            event = news(self.watching.as_ref()) => self.hear(event),
+            event = news(self.watching.as_deref()) => self.hear(event),
             Some(request) = self.borrowers.recv() => {
                 if let Some(link) = &mut self.link {
                     cancel.run_until_cancelled(link.lend(request)).await;
                 }
             }
         }
-        if self.watching.as_ref().is_some_and(Watching::is_interrupted) && self.known.away.is_none() {
+        if self.watching.as_deref().is_some_and(Watching::is_interrupted) && self.known.away.is_none() {
             // The next reading waits for the connection, and ends this.
-            self.known.away = Some("the connection to ZooKeeper is broken".to_owned());
+            self.known.away = Some(observer::DISCONNECTED.to_owned());
             self.publish();
             self.hear(Event::Called);
         }
@@ -242,13 +262,20 @@ impl Daemon {
         self.reconciler.hear(event, now);
     }
 
+    /// Publishes what is known.
+    fn publish(&self) {
+        self.board.publish(&self.known, &self.drifted);
+        self.beat();
+    }
+
     fn now(&self) -> Moment {
         self.started.elapsed()
     }
 
     /// Shows that the daemon is alive.
     fn beat(&self) {
-        self.published
+        self.board
+            .published
             .send_modify(|snapshot| snapshot.beat = Instant::now());
     }
 

@@ -1,16 +1,16 @@
 //! What a log should have of a daemon, and the activities that follow from it.
 
-use treekeeper_core::model::order::{Hold, Order, What};
-use treekeeper_core::model::{listed, printable};
+use treekeeper_core::model::listed;
 use treekeeper_core::operation::{Event, Outcome, Receipt};
 use treekeeper_core::reconciler::Role;
 use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::ending::Ending;
 use treekeeper_core::report::summary;
 
-use super::asked::OrderId;
-use super::journal::Note;
+use super::journal::{Note, sentence};
 use crate::app::Problem;
 
 /// Something that a log should have.
@@ -28,12 +28,8 @@ pub enum Notice {
     Contested(Vec<String>),
     /// This replica has another role than before.
     Elected(Role),
-    /// An order is carried out now.
-    Obeyed(OrderId, Box<Order>),
-    /// An order can't be carried out.
-    Failed(OrderId, Box<Order>, Problem),
-    /// An order came to no leader in time, and is not carried out.
-    Expired(OrderId, Box<Order>),
+    /// The leader begins an action, or has ended it.
+    Action(Box<AuditEntry>),
     /// The cluster can't be reached, or not be read.
     Away(Problem),
 }
@@ -71,43 +67,21 @@ impl Notice {
             }
             Notice::Elected(Role::Leader) => Some(Note::new(ActivityKind::Leader, "This replica leads.")),
             Notice::Elected(Role::Standby) => Some(Note::new(ActivityKind::Leader, "Another replica leads.")),
-            Notice::Obeyed(id, order) => Some(of_order(id, order, "begins")),
-            Notice::Failed(id, order, problem) => Some(of_order(id, order, problem.message())),
-            Notice::Expired(id, order) => {
-                Some(of_order(id, order, "came to no leader in time, and is dropped"))
-            }
+            Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
+            // The journal has it with its outcome.
+            Notice::Action(_) => None,
             Notice::Away(problem) => Some(Note::new(ActivityKind::Failure, sentence(problem.message()))),
         }
     }
 }
 
-/// Returns the note of an order by its id.
-pub(super) fn of_order(id: &OrderId, order: &Order, became: &str) -> Note {
-    let reason = order.reason.as_ref().map(|reason| format!(" ({reason})"));
-    let text = format!("{}{}: {became}", order.what, reason.unwrap_or_default());
-    naming_order(id, order, &text)
-}
-
-/// Returns the activity of an order that was carried out; a result that names the order stands alone.
-pub(super) fn of_done_order(id: &OrderId, order: &Order, became: &str) -> Note {
-    let text = match (&order.what, &order.reason) {
-        // The sentence of a pause with an end has the reason in it.
-        (What::Pause(Hold::Sync { .. } | Hold::Heal { .. }), _)
-        | (What::Resume { force: false, .. } | What::Pause(_) | What::Unpin, None) => became.to_owned(),
-        (What::Resume { force: false, .. } | What::Pause(_) | What::Unpin, Some(reason)) => {
-            format!("{became} Reason: {reason}")
-        }
-        _ => return of_order(id, order, became),
-    };
-    naming_order(id, order, &text)
-}
-
-fn naming_order(id: &OrderId, order: &Order, text: &str) -> Note {
-    Note {
-        by: Some(printable(&order.by).into_owned()),
-        order: Some(id.as_str().to_owned()),
-        ..Note::new(ActivityKind::Order, sentence(&printable(text)))
-    }
+/// Returns how an abort ended.
+pub(super) fn aborted(was_running: bool) -> Conclusion {
+    Conclusion::done(if was_running {
+        "The running operation ends."
+    } else {
+        "Nothing to abort: no operation is running."
+    })
 }
 
 fn looked(receipt: &Receipt, secrets: &[String]) -> Option<Note> {
@@ -131,32 +105,4 @@ fn looked(receipt: &Receipt, secrets: &[String]) -> Option<Note> {
         commit: ending.commit,
         ..Note::new(kind, text)
     })
-}
-
-/// Returns a text as a sentence; a commit or a path at its beginning stays as it is.
-fn sentence(text: &str) -> String {
-    let text = text.trim_end_matches('.');
-    let first = text.split(' ').next().unwrap_or_default();
-    if first.contains(|character: char| character.is_ascii_digit()) {
-        return format!("{text}.");
-    }
-    let mut rest = text.chars();
-    let first = rest.next().map(|first| first.to_uppercase().to_string());
-    format!("{}{}.", first.unwrap_or_default(), rest.as_str())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_sentence_begins_with_a_capital_and_a_commit_with_none() {
-        let said = |text| sentence(text);
-        assert_eq!(said("git is away"), "Git is away.");
-        assert_eq!(
-            said("d696d387f33a is not deployed."),
-            "d696d387f33a is not deployed."
-        );
-        assert_eq!(said(""), ".");
-    }
 }

@@ -13,24 +13,26 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::{Intent, ZnodePath};
-use treekeeper_core::operation::{Failure, Mode, Receipt};
-use treekeeper_core::plan::Plan;
+use treekeeper_core::operation::{Failure, Mode};
+use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::blame::BlameReport;
 use treekeeper_core::report::history::{Commits, Deployment, HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
+use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
 
 use super::planner::Planner;
 use crate::app::blame::{Looked, Reading, blame};
 use crate::app::browse::{self, SeenZnode};
 use crate::app::hosts::{count_commits_behind, hosts};
-use crate::app::pause;
 use crate::app::places::{Places, places};
+use crate::app::private_file::random_key;
 use crate::app::repository::Repository;
 use crate::app::request::SyncRequest;
 use crate::app::rollback::{Target, deployed_before};
 use crate::app::syncer::Syncer;
 use crate::app::{Problem, history, status, sync};
+use crate::app::{audit, pause, restore};
 use crate::engine::{CacheClient, Job, RepositorySource};
 use crate::zk::{Session, SessionOptions};
 
@@ -61,20 +63,31 @@ pub enum Question {
     /// The children of a znode whose names come after this one.
     Level(ZnodePath, String),
     Znode(ZnodePath),
-    /// Where a znode comes from.
-    Blame(ZnodePath),
+    /// Where a znode, or one of its properties, comes from: in the files of a commit, or of the deployed one.
+    Blame {
+        path: ZnodePath,
+        key: Option<String>,
+        revision: Option<String>,
+    },
+    /// What restoring these znodes of a backup, or all of them, would do.
+    Restore(u64, Vec<ZnodePath>),
+    /// The audit log.
+    Audit,
+    /// One action, by its id.
+    Action(String),
     /// The managed znodes that have this text in them.
     Search(String),
 }
 
-/// What is known now.
+/// What is known now. No answer holds unmasked data.
 #[derive(Debug)]
 pub enum Answer {
-    Plan(Receipt, Places),
-    Drift(Receipt, Places),
+    Plan(MaskedPlan, Places),
+    Audit(AuditReport),
+    Action(AuditEntry),
     Hosts(HostsReport),
     History(HistoryReport, Commits),
-    Deployment(KnownDeployment, Plan, Commits),
+    Deployment(KnownDeployment, MaskedPlan, Commits),
     Level(LevelReport),
     Znode(SeenZnode),
     Blame(BlameReport),
@@ -128,11 +141,6 @@ impl Reader {
             }),
             asked: Mutex::default(),
         }
-    }
-
-    /// Returns the names of properties that look secret, besides the built-in ones.
-    pub fn secret_names(&self) -> &[String] {
-        &self.sources.syncer.policy.secret_names
     }
 
     /// Answers a question; whoever stops waiting may ask again.
@@ -195,9 +203,15 @@ impl Sources {
             | Question::WayBack(_)
             | Question::Drift
             | Question::Deployment(_)
-            | Question::Blame(_)
+            | Question::Blame { .. }
+            | Question::Restore(..)
             | Question::Search(_) => &self.trees,
-            Question::Hosts | Question::History | Question::Level(..) | Question::Znode(_) => &self.reads,
+            Question::Hosts
+            | Question::History
+            | Question::Level(..)
+            | Question::Znode(_)
+            | Question::Audit
+            | Question::Action(_) => &self.reads,
         };
         let turn = self.closed.run_until_cancelled(turns.acquire()).await;
         let begun = Instant::now();
@@ -215,22 +229,29 @@ impl Sources {
 
     async fn answer(&self, question: Question) -> Result<Answer, Problem> {
         Ok(match question {
-            Question::Plan(revision) => {
-                let (receipt, places) = self.plan(revision, Intent::Deploy).await?;
-                Answer::Plan(receipt, places)
-            }
+            Question::Plan(revision) => self.plan(revision, Intent::Deploy).await?,
             Question::WayBack(target) => {
                 let commit = match Target::parse(&target) {
                     Target::Revision(revision) => revision,
                     Target::Steps(steps) => deployed_before(&self.session().await?, steps).await?.commit,
                 };
-                let (receipt, places) = self.plan(Some(commit), Intent::Rollback).await?;
-                Answer::Plan(receipt, places)
+                self.plan(Some(commit), Intent::Rollback).await?
             }
             Question::Drift => {
-                let (receipt, places) = self.drift().await?;
-                Answer::Drift(receipt, places)
+                let deployed = status::deployed(&self.session().await?).await?;
+                self.run(
+                    sync::drift(&self.syncer, &self.repository, &deployed, None),
+                    PlanKind::Drift,
+                )
+                .await?
             }
+            Question::Restore(number, paths) => {
+                let saved = restore::originals(&self.session().await?, number, &paths).await?;
+                self.run(restore::restore(&self.syncer, saved, true), PlanKind::Pending)
+                    .await?
+            }
+            Question::Audit => Answer::Audit(audit::log(&self.session().await?).await?),
+            Question::Action(id) => Answer::Action(audit::action(&self.session().await?, &id).await?),
             Question::Hosts => {
                 let mut report = hosts(&self.session().await?).await?;
                 let repository = self.repository.clone();
@@ -250,16 +271,7 @@ impl Sources {
                 .await?;
                 Answer::History(report, commits)
             }
-            Question::Deployment(number) => {
-                let chosen = history::chosen(&self.session().await?, number).await?;
-                let (repository, rules) = (self.repository.clone(), self.rules.clone());
-                let found = apart(move || {
-                    let plan = history::changes(&chosen, &repository, rules)?;
-                    let commits = repository.commits([chosen.deployment.commit.as_str()]);
-                    Ok(Answer::Deployment(chosen.deployment, plan, commits))
-                });
-                found.await?
-            }
+            Question::Deployment(number) => self.deployment(number).await?,
             Question::Level(path, after) => {
                 Answer::Level(browse::level(&self.session().await?, &path, &after).await?)
             }
@@ -269,7 +281,9 @@ impl Sources {
                     |commit: &_| self.repository.source(None).known_ownership(commit, &self.rules);
                 Answer::Znode(browse::znode(&self.session().await?, &path, names, ownership).await?)
             }
-            Question::Blame(path) => Answer::Blame(self.blame(&path).await?),
+            Question::Blame { path, key, revision } => {
+                Answer::Blame(self.blame(&path, key, revision.as_deref()).await?)
+            }
             Question::Search(text) => {
                 let names = &self.syncer.policy.secret_names;
                 Answer::Search(browse::search(&self.session().await?, &text, names).await?)
@@ -278,7 +292,7 @@ impl Sources {
     }
 
     /// Plans a commit; one that is named is in the mirror, since the daemon has seen it.
-    async fn plan(&self, revision: Option<String>, intent: Intent) -> Result<(Receipt, Places), Problem> {
+    async fn plan(&self, revision: Option<String>, intent: Intent) -> Result<Answer, Problem> {
         let is_known = revision.is_some();
         let request = SyncRequest {
             revision,
@@ -290,37 +304,61 @@ impl Sources {
         if is_known {
             job.repository = job.repository.map(RepositorySource::mirror_first);
         }
-        self.run(job).await
+        self.run(job, PlanKind::Pending).await
     }
 
-    async fn blame(&self, path: &ZnodePath) -> Result<BlameReport, Problem> {
+    async fn blame(
+        &self,
+        path: &ZnodePath,
+        key: Option<String>,
+        revision: Option<&str>,
+    ) -> Result<BlameReport, Problem> {
         let looked = Looked::read(&self.session().await?, path).await?;
-        let (wanted, repository) = (looked.wanted(None)?, self.repository.clone());
+        let (wanted, repository) = (looked.wanted(revision)?, self.repository.clone());
         let (rules, names) = (self.rules.clone(), self.syncer.policy.secret_names.clone());
         apart(move || {
             let reading = Reading {
                 rules: &rules,
                 secret_names: &names,
             };
-            blame(&looked, repository.source(Some(&wanted)), None, &reading)
+            blame(
+                &looked,
+                repository.source(Some(&wanted)),
+                key.as_deref(),
+                &reading,
+            )
         })
         .await
     }
 
-    async fn drift(&self) -> Result<(Receipt, Places), Problem> {
-        let deployed = status::deployed(&self.session().await?).await?;
-        self.run(sync::drift(&self.syncer, &self.repository, &deployed, None))
-            .await
+    async fn deployment(&self, number: u64) -> Result<Answer, Problem> {
+        let chosen = history::chosen(&self.session().await?, number).await?;
+        let (repository, rules) = (self.repository.clone(), self.rules.clone());
+        let names = self.syncer.policy.secret_names.clone();
+        apart(move || {
+            let plan = MaskedPlan::done(
+                history::changes(&chosen, &repository, rules)?,
+                &names,
+                random_key(),
+            );
+            let commits = repository.commits([chosen.deployment.commit.as_str()]);
+            Ok(Answer::Deployment(chosen.deployment, plan, commits))
+        })
+        .await
     }
 
     /// Runs a job that only plans, and adds where its changes come from.
-    async fn run(&self, job: Job) -> Result<(Receipt, Places), Problem> {
+    async fn run(&self, job: Job, kind: PlanKind) -> Result<Answer, Problem> {
         let planning = self.planner.plan(&self.syncer, job, &self.closed);
         let receipt = Box::pin(planning).await?;
         let (repository, rules) = (self.repository.clone(), self.rules.clone());
+        let names = self.syncer.policy.secret_names.clone();
         apart(move || {
             let places = places(&receipt, &repository, &rules);
-            Ok((receipt, places))
+            Ok(Answer::Plan(
+                MaskedPlan::new(receipt, kind, &names, random_key()),
+                places,
+            ))
         })
         .await
     }

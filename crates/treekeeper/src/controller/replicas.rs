@@ -10,7 +10,8 @@ use treekeeper_core::reconciler::requests::{LOOK, REQUESTS_PATH, Request};
 use treekeeper_core::reconciler::{Ending, Event, Holds, Moment, Role};
 use treekeeper_core::report::activity::ActivityKind;
 
-use super::{Daemon, Note, Notice, OrderId};
+use super::notice::aborted;
+use super::{Daemon, Note, Notice, Queued};
 use crate::app::{Problem, pause};
 use crate::zk::{self, Elected, Session, ZkError};
 
@@ -102,18 +103,34 @@ impl Daemon {
         }
         found.sort_by(|(at, path, _), (other_at, other, _)| (at, path).cmp(&(other_at, other)));
         self.orders.clear();
-        for (_, path, request) in found {
+        for (created_ms, path, request) in found {
+            let queued = |id, order| Queued {
+                id,
+                order,
+                created_ms,
+            };
             match request {
                 Request::Order(id, order) => {
-                    self.orders.push_back((OrderId::of(id), order));
+                    self.orders.push_back(queued(id, order));
                     continue;
                 }
                 Request::Look => self.hear(Event::Hook),
                 Request::Expired(id, order) => {
-                    self.announce(Notice::Expired(OrderId::of(id), order)).await;
+                    let expired =
+                        Problem::error("no leader took the action within ten minutes, so it was dropped");
+                    self.conclude(session, &queued(id, order), &(&expired).into())
+                        .await;
                 }
                 // The watch has ended what was to be ended.
-                Request::Abort | Request::Unknown => {}
+                Request::Abort(Some(abort)) => {
+                    self.conclude(
+                        session,
+                        &queued(abort.id, abort.order),
+                        &aborted(self.was_aborted),
+                    )
+                    .await;
+                }
+                Request::Abort(None) | Request::Unknown => {}
             }
             zk::delete_own(session, &path).await?;
         }

@@ -1,32 +1,33 @@
 //! Performs what the reconciler asks for, and remembers what it showed.
 
-use crate::app::pause;
 use std::sync::Arc;
-use std::time::Instant;
-use treekeeper_core::model::utc;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::lock_queue::Contender;
-use treekeeper_core::operation::{self, Failure, Mode, Outcome, Receipt, Timestamp};
+use treekeeper_core::operation::{Failure, Mode, Timestamp};
 use treekeeper_core::reconciler::{Bounds, Ending, Event, Work};
-use treekeeper_core::report::daemon::DaemonReport;
-use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::ending;
+use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::status::StatusReport;
 
-use super::measures::Remote;
+use super::look::{ended, now};
+use super::observer::Observer;
 use super::replicas::no_session;
-use super::{Daemon, HEARTBEAT, Notice, Topic};
+use super::{Daemon, Notice, Topic};
 use crate::app::request::SyncRequest;
-use crate::app::{Problem, status, sync};
-use crate::engine::{self, Job, Link, Update};
+use crate::app::{Problem, pause, status};
+use crate::engine::Link;
 use crate::zk::{WatchedChanges, Watching};
 
 impl Daemon {
     /// Performs work to its end, and reads the cluster after it, unless it was only about the managed tree.
     pub(super) async fn perform(&mut self, work: Work, cancel: &CancellationToken) -> Ending {
         self.was_aborted = false;
+        let ended = CancellationToken::new();
+        let _observed = ended.clone().drop_guard();
+        if work != Work::Join {
+            self.observer(work).start(ended);
+        }
         let ending = match self.attempt(work, cancel).await {
             _ if self.was_aborted => Ending::Aborted,
             Ok(ending) => ending,
@@ -37,7 +38,35 @@ impl Daemon {
             }
         };
         self.count(work, ending);
+        self.adopt_observed().await;
         ending
+    }
+
+    fn observer(&self, work: Work) -> Observer {
+        Observer {
+            work,
+            board: Arc::clone(&self.board),
+            syncer: self.syncer.clone(),
+            repository: self.repository.clone(),
+            watching: self.watching.clone(),
+            is_comparing: self.reconciler.is_comparing(),
+        }
+    }
+
+    /// Takes over what the observer has found in the tree, so that the status does not go back to `in-sync`.
+    async fn adopt_observed(&mut self) {
+        let (observed, _) = self.board.known();
+        let (Some((seen, _)), Some((cluster, _))) = (observed.cluster, &self.known.cluster) else {
+            return;
+        };
+        let is_new_drift = seen.drift.is_found() && observed.drift_at != self.known.drift_at;
+        if is_new_drift && seen.commit == cluster.commit {
+            self.found(seen.drift).await;
+            self.known.drift_at = observed.drift_at;
+        }
+        if is_new_drift || (observed.is_unverified && !self.known.is_unverified) {
+            self.hear(Event::CompareBy(self.now()));
+        }
     }
 
     async fn attempt(&mut self, work: Work, cancel: &CancellationToken) -> Result<Ending, Problem> {
@@ -49,17 +78,28 @@ impl Daemon {
                 return Err(no_session());
             }
         };
-        let watching = self.watching.as_ref().filter(|_| work == Work::Glance);
+        // A server reports earlier writes before it answers a read.
+        let heard_until = match self.watching {
+            Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| read_at.clone()),
+            None => Some(now()),
+        };
+        let watching = self.watching.as_deref().filter(|_| work == Work::Glance);
         let changes = watching.map(Watching::take).unwrap_or_default();
+        if changes.audit {
+            self.journal.changed(&[Topic::Activity]);
+        }
+        let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);
         let done = match link.is_usable() {
             true => self.work_on(work, &changes, &mut link, cancel).await,
             false => Err(no_session()),
         };
+        self.accounted_at = heard_until.filter(|_| is_scan && done.is_ok());
         if changes.are_only_paths() && link.is_usable() && self.known.away.is_none() {
             // Services that register below the managed tree must not cause a reading of all hosts each.
             self.link = Some(link);
-            return done.map(|(ending, _)| ending);
+            return done;
         }
+        let (read_at, is_scanned) = (now(), done.is_ok());
         // Servers that don't answer must not keep a daemon that is asked to end.
         let read = cancel.run_until_cancelled(self.observe(&link)).await;
         match link.is_usable() {
@@ -69,13 +109,16 @@ impl Daemon {
                 self.hear(Event::Disconnected);
             }
         }
-        let (ending, drift) = done?;
         let (cluster, contenders) = read.unwrap_or_else(|| Err(Failure::interrupted().into()))?;
+        let is_quiet = |watching: &Watching| !watching.is_interrupted() && !watching.peek().are_of_the_tree();
+        if is_scanned && self.watching.as_deref().is_some_and(is_quiet) {
+            self.accounted_at = Some(read_at.clone());
+        }
         if work.is_look() || work == Work::Obey {
             self.known.behind = self.behind(&cluster).await;
         }
-        self.read(&cluster, &contenders, drift);
-        Ok(ending)
+        self.read(&cluster, &contenders, read_at);
+        done
     }
 
     async fn open(&mut self, cancel: &CancellationToken) -> Result<Link, Problem> {
@@ -93,27 +136,28 @@ impl Daemon {
         changes: &WatchedChanges,
         link: &mut Link,
         cancel: &CancellationToken,
-    ) -> Result<(Ending, Drift), Problem> {
+    ) -> Result<Ending, Problem> {
         if !self.reconciler.is_comparing() {
             // No comparison does it, and no cache is believed for ever.
             link.rescan(self.settings.borrow().schedule.rescan);
         }
         let request = SyncRequest::default();
-        match work {
-            Work::Join => Ok((Ending::Succeeded, self.drift())),
-            Work::Deploy => self.look(Mode::Apply, &request, link, cancel).await,
-            Work::Plan => self.look(Mode::Plan, &request, link, cancel).await,
-            Work::Compare => self.compare(None, link, cancel).await,
+        Ok(match work {
+            Work::Join => Ending::Succeeded,
+            Work::Deploy => ended(&self.look(Mode::Apply, &request, link, cancel).await?),
+            Work::Plan => ended(&self.look(Mode::Plan, &request, link, cancel).await?),
+            Work::Compare => self.compare(None, link, cancel).await?.0,
             Work::Heal => {
                 // A restore pauses healing a moment before it writes.
                 let held = pause::paused(link.session()).await?;
                 self.compare(Some(Bounds { held, within: None }), link, cancel)
-                    .await
+                    .await?
+                    .0
             }
             Work::Glance => self.glance(changes, link, cancel).await,
-            Work::Obey => self.obey(link, cancel).await,
-            Work::Forward => Ok((self.forward(link.session()).await?, self.drift())),
-        }
+            Work::Obey => self.obey(link, cancel).await.map(|()| Ending::Succeeded)?,
+            Work::Forward => self.forward(link.session()).await?,
+        })
     }
 
     /// Reads what the cluster says of itself, and what is asked of its daemons.
@@ -126,116 +170,22 @@ impl Daemon {
         Ok(read)
     }
 
-    /// Returns how many commits the deployed one is behind the newest, as git said last.
-    async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
-        let target = self.known.look.as_ref().and_then(|look| look.commit.clone());
-        if target.is_some() && target == cluster.deployed().map(|deployed| deployed.to_string()) {
-            return Some(0);
+    fn read(&mut self, cluster: &ClusterReading, contenders: &[Contender], at: String) {
+        let compared = Compared::of(cluster).ok();
+        if std::mem::replace(&mut self.compared, compared.clone())
+            .is_some_and(|before| Some(before) != compared)
+        {
+            // Another client has deployed, or has named another commit.
+            self.hear(Event::CompareBy(self.now()));
         }
-        let (cluster, repository) = (cluster.clone(), self.repository.clone());
-        let ahead = move || status::ahead(&cluster, &repository, false).ok().flatten();
-        let ahead = tokio::task::spawn_blocking(ahead).await.ok()?;
-        ahead.map(|ahead| ahead.commits)
-    }
-
-    /// Looks at the newest commit, and deploys it unless it is only to be planned.
-    pub(super) async fn look(
-        &mut self,
-        mode: Mode,
-        request: &SyncRequest,
-        link: &mut Link,
-        cancel: &CancellationToken,
-    ) -> Result<(Ending, Drift), Problem> {
-        let began = Instant::now();
-        let request = &SyncRequest {
-            held: pause::held(link.session()).await?,
-            ..request.clone()
-        };
-        let job = sync::sync(&self.syncer, &self.repository, request, mode);
-        let receipt = self.drive(job, link, cancel).await;
-        let look = ending::Ending::of(&receipt, &self.syncer.policy.secret_names);
-        let known = self.known.look.as_ref().and_then(|known| known.commit.as_ref());
-        if look.commit.is_some() && known != look.commit.as_ref() {
-            self.known.seen_at = Some(now());
-        }
-        self.known.look = Some(look);
-        let drift = match (&receipt.outcome, &receipt.plan) {
-            // What was deployed just now was read back.
-            (Outcome::Applied, Some(plan)) => self.drift_after(plan),
-            _ => self.drift(),
-        };
-        let ending = ended(&receipt);
-        self.git_answered(&receipt);
-        self.measures.looked(&receipt, began);
-        self.announce(Notice::Looked(Box::new(receipt))).await;
-        Ok((ending, drift))
-    }
-
-    /// Notes whether git has answered, as far as a look shows it.
-    fn git_answered(&mut self, receipt: &Receipt) {
-        match Remote::of(receipt) {
-            Remote::Answered => {
-                self.known.git_stale_since = None;
-                self.hear(Event::GitAnswered);
-            }
-            Remote::Failed => {
-                self.known.git_stale_since.get_or_insert_with(now);
-            }
-            Remote::NotAsked => {}
-        }
-    }
-
-    /// Runs a job and passes on its log lines; a person may end it.
-    pub(super) async fn drive(&mut self, job: Job, link: &mut Link, cancel: &CancellationToken) -> Receipt {
-        let (cancel, mut aborts) = (cancel.child_token(), self.aborts.subscribe());
-        let (updates, mut stream) = engine::updates();
-        let syncer = self.syncer.clone();
-        let driving = async {
-            let mut receipt = engine::drive(job, link, &updates, &cancel).await;
-            syncer.remember(&mut receipt);
-            syncer.follow_up(&mut receipt).await;
-            receipt
-        };
-        tokio::pin!(driving);
-        let mut heartbeat = tokio::time::interval(HEARTBEAT);
-        let mut is_aborted = false;
-        let receipt = loop {
-            tokio::select! {
-                biased;
-                Some(update) = stream.next() => self.pass_on(update).await,
-                receipt = &mut driving => break receipt,
-                Ok(()) = aborts.changed() => {
-                    is_aborted = true;
-                    cancel.cancel();
-                }
-                _ = heartbeat.tick() => self.beat(),
-            }
-        };
-        while let Some(update) = stream.take() {
-            self.pass_on(update).await;
-        }
-        self.was_aborted = is_aborted && !receipt.outcome.is_success();
-        receipt
-    }
-
-    async fn pass_on(&self, update: Update) {
-        if let Update::Event(event) = update {
-            if let operation::Event::VcsVersion(revision) = &event {
-                self.measures.found(revision);
-            }
-            let _ = self.notices.send(Notice::Log(event)).await;
-        }
-    }
-
-    fn read(&mut self, cluster: &ClusterReading, contenders: &[Contender], drift: Drift) {
-        let report = StatusReport::of(cluster, contenders, drift);
+        let report = StatusReport::of(cluster, contenders, self.drift());
         self.measures.read(&report);
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
-        let target = self.known.look.as_ref().and_then(|look| look.commit.as_ref());
+        let target = self.known.newest.as_ref().map(|newest| &newest.commit);
         if before.is_some_and(|before| *before != report.commit) && target != report.commit.as_ref() {
             self.hear(Event::Overtaken);
         }
-        self.known.cluster = Some((report, now()));
+        self.known.cluster = Some((report, at));
         self.known.away = None;
     }
 
@@ -251,7 +201,7 @@ impl Daemon {
         if !work.is_look() {
             return;
         }
-        self.published.send_modify(|snapshot| {
+        self.board.published.send_modify(|snapshot| {
             let counters = &mut snapshot.counters;
             match ending {
                 Ending::Succeeded => counters.succeeded += 1,
@@ -263,36 +213,4 @@ impl Daemon {
             }
         });
     }
-
-    /// Publishes what is known.
-    pub(super) fn publish(&self) {
-        let report = DaemonReport::of(&self.known);
-        let changed = Topic::differing(&self.published.borrow().report, &report);
-        self.published.send_modify(|snapshot| {
-            snapshot.report = report;
-            snapshot.away.clone_from(&self.known.away);
-            snapshot.drifted = match snapshot.report.drift.is_found() {
-                true => Arc::clone(&self.drifted),
-                false => Arc::default(),
-            };
-            snapshot.is_leader = !self.known.is_standby;
-        });
-        self.journal.changed(&changed);
-        self.beat();
-    }
-}
-
-/// Returns what an ending means to the reconciler.
-pub(super) fn ended(receipt: &Receipt) -> Ending {
-    match &receipt.outcome {
-        Outcome::InSync | Outcome::Planned | Outcome::Applied => Ending::Succeeded,
-        Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => Ending::Blocked,
-        Outcome::Invalid(_) => Ending::Rejected,
-        Outcome::Failed(_) | Outcome::Unknown(_) => Ending::Failed,
-    }
-}
-
-/// Returns the time, RFC 3339.
-fn now() -> String {
-    utc(Timestamp::now())
 }

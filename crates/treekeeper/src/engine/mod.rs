@@ -28,8 +28,9 @@ mod validate_keys;
 mod validation;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::model::Revision;
 use treekeeper_core::model::remedy::Again;
-use treekeeper_core::operation::{Failure, Outcome, Receipt};
+use treekeeper_core::operation::{Failure, KnownCommits, Outcome, Receipt};
 
 pub use against::run_against;
 pub use chunks::ChunkReader;
@@ -67,6 +68,21 @@ pub async fn run(job: Job, access: Access, updates: Updates, cancel: &Cancellati
     let receipt = drive(job, &mut link, &updates, cancel).await;
     link.close().await;
     receipt
+}
+
+/// Fetches, and returns the commit that `source` names; a cancel stops git.
+///
+/// # Errors
+/// A git failure, a cancel.
+pub async fn resolve(source: RepositorySource, cancel: &CancellationToken) -> Result<Revision, Failure> {
+    let mut git = git_thread::GitThread::new(source);
+    let fetching = git.ask(|source| source.fetch(&KnownCommits::default()));
+    let fetched = cancel.run_until_cancelled(fetching).await;
+    let fetched = fetched.unwrap_or_else(|| {
+        git.halt();
+        Err(Failure::interrupted_before_writing())
+    });
+    Ok(fetched?.0)
 }
 
 fn failed(failure: Failure) -> Receipt {

@@ -2,6 +2,7 @@
 //!
 //! The mirror's refs are never trusted: names are resolved from the last fetch of this [`Mirror`] value.
 
+use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +10,6 @@ use std::time::Instant;
 
 use treekeeper_core::model::Revision;
 
-use super::complaint::is_disk_full;
 use super::error::GitError;
 use super::lasting::LastingGits;
 use super::listing::{Changed, Entry, checked_directories};
@@ -21,23 +21,8 @@ use super::text::escape;
 
 /// How much git may print in answer to a request for a list, in bytes.
 pub(super) const LIST_BYTES_MAX: u64 = 256 << 20;
-/// Git messages that point to a fault of the mirror rather than the remote.
-const SUSPICIONS: &[&str] = &[
-    "bad object",
-    "not a git repository",
-    "missing blob",
-    "missing tree",
-    "missing commit",
-    "corrupt",
-    "unable to read",
-    "could not parse",
-    "packfile",
-    "loose object",
-    "did not send all necessary objects",
-    "mismatched algorithms",
-    "bad config",
-    "broken",
-];
+/// How git says that the remote has changed its object format, which no check of the mirror shows.
+const OTHER_FORMAT: &str = "mismatched algorithms";
 
 /// A bare mirror of one repository.
 #[derive(Debug)]
@@ -318,6 +303,7 @@ impl Mirror {
         let mirror = self.place.mirror().to_owned();
         self.configure_ssh()?;
         let looked = self.looked.take().map(|remote| remote.head);
+        let is_sound = OnceCell::new();
         let head = self.with_retries(deadline, |this, patience| {
             let head = match (&this.options.branch, &looked) {
                 (None, None) => Some(this.ask_remote(&["HEAD"], Some(lock), patience)?.head),
@@ -328,7 +314,11 @@ impl Mirror {
                 .as_ref()
                 .map_or(this.options.branch.as_deref(), |head| this.wished(head));
             match this.fetch_into(&mirror, wished, lock, patience) {
-                Err(GitError::FetchFailed { detail, .. }) if this.is_suspicious(&detail) && !this.renewed => {
+                Err(GitError::FetchFailed { detail, .. })
+                    if !this.renewed
+                        && (detail.contains(OTHER_FORMAT)
+                            || !*is_sound.get_or_init(|| this.is_sound(deadline))) =>
+                {
                     Err(this.damaged(detail))
                 }
                 other => other.map(|()| head),
@@ -397,11 +387,17 @@ impl Mirror {
         Ok(())
     }
 
-    /// Returns whether a failed fetch may be the mirror's own fault.
-    fn is_suspicious(&self, detail: &str) -> bool {
-        // Git names the file that it can't read.
-        let names_mirror = detail.contains(&*self.place.mirror().to_string_lossy()) && !is_disk_full(detail);
-        names_mirror || SUSPICIONS.iter().any(|words| detail.contains(words)) || self.place.flaw().is_some()
+    /// Checks the mirror's files, packs and objects after a failed fetch; a check that cannot finish finds no damage.
+    fn is_sound(&self, deadline: Instant) -> bool {
+        let check = ["fsck", "--full", "--no-dangling", "--no-progress"];
+        let mut invocation = local(Some(self.place.mirror()), check, Input::Empty);
+        invocation.deadline = Some(deadline);
+        let fails = || {
+            self.runner
+                .run(invocation, &mut |_| {})
+                .is_ok_and(|finished| !finished.status.success())
+        };
+        self.place.flaw().is_none() && !fails()
     }
 }
 

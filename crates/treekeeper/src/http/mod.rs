@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
-pub use address::Address;
+pub use address::{Address, with_query};
 pub use error::HttpError;
 pub use tls::Authorities;
 

@@ -4,6 +4,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use treekeeper_core::model::printable_json;
+use treekeeper_core::report::audit::{ActionReport, AuditEntry};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 
 use crate::app::{Kind, Problem};
@@ -59,8 +60,33 @@ pub(super) fn problem(problem: &Problem) -> Response {
     refused(status_of(problem), &problem.reply())
 }
 
+/// Returns why an action was not done, with its id and its entry.
+pub(super) fn problem_of_action(problem: &Problem, entry: &AuditEntry) -> Response {
+    #[derive(Serialize)]
+    struct NotDone<'a> {
+        #[serde(flatten)]
+        reply: &'a Reply<Messages>,
+        #[serde(flatten)]
+        action: ActionReport<'a>,
+    }
+    let reply = &problem.reply();
+    said(
+        json(
+            status_of(problem),
+            &NotDone {
+                reply,
+                action: entry.report(),
+            },
+        ),
+        reply,
+    )
+}
+
 fn refused(status: StatusCode, reply: &Reply<Messages>) -> Response {
-    let mut response = json(status, reply);
+    said(json(status, reply), reply)
+}
+
+fn said(mut response: Response, reply: &Reply<Messages>) -> Response {
     response.extensions_mut().insert(Said {
         reasons: reply.body.reasons.clone(),
         hints: reply.body.hints.clone(),

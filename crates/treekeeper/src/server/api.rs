@@ -4,24 +4,22 @@ use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::ZnodePath;
-use treekeeper_core::operation::{Failure, Outcome, Receipt};
-use treekeeper_core::plan::json::{About, write_plan_with};
-use treekeeper_core::plan::{DisplayOptions, Plan, Secrets};
-use treekeeper_core::report::Command;
+use treekeeper_core::operation::{Failure, Timestamp};
+use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::plan::{PlanView, write_json, write_plain};
+use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::reply::Reply;
 
+use super::form::fields;
 use super::{Site, answer};
-use crate::app::private_file::random_key;
-use crate::app::znode_path::live_path;
+use crate::app::znode_path::{live_path, znode_path};
 use crate::app::{Kind, Problem};
 use crate::controller::{Answer, Question};
 
@@ -36,8 +34,27 @@ pub(super) async fn status(State(site): State<Arc<Site>>) -> Response {
 }
 
 /// Returns the hosts that are there, and those that are missing.
-pub(super) async fn hosts(State(site): State<Arc<Site>>) -> Response {
-    ask(&site, Question::Hosts).await
+pub(super) async fn hosts(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+    ask_in(&site, Question::Hosts, form).await
+}
+
+/// Returns the audit log.
+pub(super) async fn audit(State(site): State<Arc<Site>>) -> Response {
+    ask(&site, Question::Audit).await
+}
+
+/// Returns an action, with its outcome once it has one.
+pub(super) async fn action(
+    State(site): State<Arc<Site>>,
+    id: Result<Path<String>, PathRejection>,
+) -> Response {
+    let Ok(Path(id)) = id else {
+        return unclear("an action has an id");
+    };
+    match site.action(&id).await {
+        Ok(entry) => answer::json(StatusCode::OK, &Reply::ok(entry.report())),
+        Err(problem) => answer::problem(&problem),
+    }
 }
 
 /// Returns what the daemon did and heard.
@@ -49,51 +66,61 @@ pub(super) async fn activity(State(site): State<Arc<Site>>) -> Response {
 #[derive(Deserialize)]
 pub(super) struct Planned {
     back_to: Option<String>,
+    restore: Option<u64>,
     #[serde(default)]
     text: bool,
 }
 
-/// How a comparison is answered.
+/// Whether an answer also has the text that the command prints.
 #[derive(Deserialize)]
-pub(super) struct Compared {
+pub(super) struct Form {
     #[serde(default)]
     text: bool,
 }
 
-/// Returns what a sync of the newest commit would do, or what going back to an earlier one would.
+type AskedForm = Result<Query<Form>, QueryRejection>;
+
+/// Returns what a sync of the newest commit would do, or a rollback, or a restore.
 pub(super) async fn plan(
     State(site): State<Arc<Site>>,
+    RawQuery(query): RawQuery,
     planned: Result<Query<Planned>, QueryRejection>,
 ) -> Response {
-    match planned {
-        Ok(Query(planned)) => ask_with(&site, site.plan_of(planned.back_to), planned.text).await,
-        Err(_) => unclear("`back_to` names a commit, and `text` is true or false"),
+    let Ok(Query(planned)) = planned else {
+        return unclear(
+            "`back_to` names a commit, `restore` the number of a backup, and `text` is true or false",
+        );
+    };
+    let Some(number) = planned.restore else {
+        return ask_with(&site, site.plan_of(planned.back_to), planned.text).await;
+    };
+    let paths = fields(&query.unwrap_or_default())
+        .into_iter()
+        .filter(|(name, _)| name == "path");
+    match paths.map(|(_, path)| znode_path(&path)).collect() {
+        Ok(paths) => ask_with(&site, Question::Restore(number, paths), planned.text).await,
+        Err(problem) => answer::problem(&problem),
     }
 }
 
 /// Returns what others have changed since the deployed commit.
-pub(super) async fn drift(
-    State(site): State<Arc<Site>>,
-    compared: Result<Query<Compared>, QueryRejection>,
-) -> Response {
-    match compared {
-        Ok(Query(compared)) => ask_with(&site, Question::Drift, compared.text).await,
-        Err(_) => unclear("`text` is true or false"),
-    }
+pub(super) async fn drift(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+    ask_in(&site, Question::Drift, form).await
 }
 
 /// Returns the last deployments.
-pub(super) async fn history(State(site): State<Arc<Site>>) -> Response {
-    ask(&site, Question::History).await
+pub(super) async fn history(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+    ask_in(&site, Question::History, form).await
 }
 
 /// Returns what a deployment changed.
 pub(super) async fn deployment(
     State(site): State<Arc<Site>>,
     number: Result<Path<u64>, PathRejection>,
+    form: AskedForm,
 ) -> Response {
     match number {
-        Ok(Path(number)) => ask(&site, Question::Deployment(number)).await,
+        Ok(Path(number)) => ask_in(&site, Question::Deployment(number), form).await,
         Err(_) => unclear("a deployment has a number"),
     }
 }
@@ -104,13 +131,17 @@ pub(super) struct Place {
     path: String,
     #[serde(default)]
     after: String,
+    key: Option<String>,
+    revision: Option<String>,
+    #[serde(default)]
+    text: bool,
 }
 
 type AskedPlace = Result<Query<Place>, QueryRejection>;
 
 /// Returns a page of the children of a znode.
 pub(super) async fn level(State(site): State<Arc<Site>>, place: AskedPlace) -> Response {
-    ask_about(&site, place, Question::Level).await
+    ask_about(&site, place, |path, place| Question::Level(path, place.after)).await
 }
 
 /// Returns a znode.
@@ -121,20 +152,24 @@ pub(super) async fn znode(State(site): State<Arc<Site>>, place: AskedPlace) -> R
 async fn ask_about(
     site: &Site,
     place: AskedPlace,
-    question: impl FnOnce(ZnodePath, String) -> Question,
+    question: impl FnOnce(ZnodePath, Place) -> Question,
 ) -> Response {
     let Ok(Query(place)) = place else {
         return unclear("`path` names the znode");
     };
+    let has_text = place.text;
     match live_path(&place.path) {
-        Ok(path) => ask(site, question(path, place.after)).await,
+        Ok(path) => ask_with(site, question(path, place), has_text).await,
         Err(problem) => answer::problem(&problem),
     }
 }
 
 /// Returns where a znode comes from.
 pub(super) async fn blame(State(site): State<Arc<Site>>, place: AskedPlace) -> Response {
-    ask_about(&site, place, |path, _| Question::Blame(path)).await
+    ask_about(&site, place, |path, Place { key, revision, .. }| {
+        Question::Blame { path, key, revision }
+    })
+    .await
 }
 
 /// What is searched.
@@ -159,6 +194,25 @@ fn unclear(reason: &str) -> Response {
 }
 
 impl Site {
+    /// Returns an action from the audit log, or from this replica's memory if the log lacks its outcome.
+    pub(super) async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
+        let ended = || self.handle.action(id).filter(|entry| !entry.is_pending());
+        if let Some(entry) = ended() {
+            return Ok(entry);
+        }
+        let read = self.reader().read(Question::Action(id.to_owned())).await;
+        match read.as_deref() {
+            Ok(Answer::Action(entry)) => Ok(ended().unwrap_or_else(|| entry.clone())),
+            Ok(_) => unreachable!("an action answers a question about it"),
+            // Only the leader learns an outcome that the log does not get.
+            Err(problem) => self
+                .handle
+                .action(id)
+                .filter(|_| self.handle.snapshot().report.is_leader)
+                .ok_or_else(|| problem.clone()),
+        }
+    }
+
     /// Returns the question of a plan: of the newest commit, or of going back to an earlier one.
     pub(super) fn plan_of(&self, back_to: Option<String>) -> Question {
         match back_to {
@@ -172,34 +226,60 @@ async fn ask(site: &Site, question: Question) -> Response {
     ask_with(site, question, false).await
 }
 
-/// Answers a question; a plan also as the text that the command prints, if that is wanted.
+async fn ask_in(site: &Site, question: Question, form: AskedForm) -> Response {
+    match form {
+        Ok(Query(form)) => ask_with(site, question, form.text).await,
+        Err(_) => unclear("`text` is true or false"),
+    }
+}
+
+/// Answers a question; also with the text that the command prints, if that is wanted.
 async fn ask_with(site: &Site, question: Question, has_text: bool) -> Response {
-    let reader = site.reader();
-    let names = reader.secret_names();
-    match reader.read(question).await.as_deref() {
-        Ok(Answer::Plan(receipt, _)) => of_receipt(receipt, names, false, has_text),
-        Ok(Answer::Drift(receipt, _)) => of_receipt(receipt, names, true, has_text),
-        Ok(Answer::Hosts(report)) => answer::json(StatusCode::OK, &Reply::ok(report)),
-        Ok(Answer::History(report, commits)) => {
-            let known = WithCommits { report, commits };
-            answer::json(StatusCode::OK, &Reply::ok(known))
-        }
-        Ok(Answer::Deployment(report, plan, commits)) => {
-            let reply = Reply::ok(WithCommits { report, commits });
-            fitting(StatusCode::OK, |out, items_max| {
-                let changes = changes(plan, names, items_max)?;
-                fmt::Write::write_str(out, &reply.with("plan", changes.trim_end()))
-            })
-        }
-        Ok(Answer::Level(report)) => answer::json(StatusCode::OK, &Reply::ok(report)),
-        Ok(Answer::Blame(report)) => answer::json(StatusCode::OK, &Reply::ok(report)),
-        Ok(Answer::Search(report)) => answer::json(StatusCode::OK, &Reply::ok(report)),
+    let text = |text: &dyn Fn() -> String| has_text.then(text);
+    match site.reader().read(question).await.as_deref() {
+        Ok(Answer::Plan(plan, _)) => of_plan(plan, has_text),
+        Ok(Answer::Hosts(report)) => with_text(report, text(&|| report.text(Timestamp::now()))),
+        Ok(Answer::History(report, commits)) => with_text(
+            WithCommits { report, commits },
+            text(&|| report.text().unwrap_or_default()),
+        ),
+        Ok(Answer::Deployment(report, plan, commits)) => fitting(StatusCode::OK, |out, items_max| {
+            let (mut json, mut lines) = (Bounded::default(), Bounded::default());
+            plan.write_json(&mut json, items_max)?;
+            if has_text {
+                plan.write_text(&mut lines)?;
+            }
+            let text = text(&|| format!("{}\n{}{}", report.title(), lines.0, report.closing_lines()));
+            let reply = Reply::ok(WithText {
+                report: WithCommits { report, commits },
+                text,
+            });
+            fmt::Write::write_str(out, &reply.with("plan", json.0.trim_end()))
+        }),
+        Ok(Answer::Level(report)) => with_text(report, None),
+        Ok(Answer::Blame(report)) => with_text(report, text(&|| report.text())),
+        Ok(Answer::Search(report)) => with_text(report, None),
+        Ok(Answer::Audit(report)) => with_text(report, None),
+        Ok(Answer::Action(entry)) => with_text(entry.report(), None),
         Ok(Answer::Znode(seen)) => {
             let reply = Reply::ok(&seen.report);
             answer::text(StatusCode::OK, reply.with("properties", &seen.properties) + "\n")
         }
         Err(problem) => answer::problem(problem),
     }
+}
+
+fn with_text(report: impl Serialize, text: Option<String>) -> Response {
+    answer::json(StatusCode::OK, &Reply::ok(WithText { report, text }))
+}
+
+/// A report, and the text that the command prints for it.
+#[derive(Serialize)]
+struct WithText<T> {
+    #[serde(flatten)]
+    report: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
 }
 
 /// A report of deployments, and what git knows of their commits, which a command does not ask.
@@ -210,27 +290,17 @@ struct WithCommits<'a, T> {
     commits: &'a Commits,
 }
 
-fn of_receipt(receipt: &Receipt, names: &[String], is_drift: bool, has_text: bool) -> Response {
-    if let Outcome::Failed(failure) = &receipt.outcome {
+fn of_plan(plan: &MaskedPlan, has_text: bool) -> Response {
+    if let Some(failure) = plan.failure() {
         return unplanned(failure);
     }
-    let key = random_key();
     fitting(StatusCode::OK, |out, items_max| {
-        let view = PlanView {
-            secret_names: names,
-            secrets: Secrets::Hashed(names, &key),
-            value_width: DisplayOptions::default().value_width,
-            is_drift,
-            snapshot: None,
-            command: Command::Plan,
-            items_max: Some(items_max),
-        };
         if !has_text {
-            return write_json(out, receipt, &view);
+            return plan.write_json(out, items_max);
         }
         let (mut json, mut text) = (Bounded::default(), Bounded::default());
-        write_json(&mut json, receipt, &view)?;
-        write_plain(&mut text, receipt, &view)?;
+        plan.write_json(&mut json, items_max)?;
+        plan.write_text(&mut text)?;
         let json = json.0.trim_end();
         let json = json.strip_suffix('}').unwrap_or(json);
         fmt::Write::write_fmt(out, format_args!("{json},\n\"text\":{}}}\n", Value::from(text.0)))
@@ -244,17 +314,6 @@ fn unplanned(failure: &Failure) -> Response {
         _ => Kind::Error,
     };
     answer::problem(&Problem::of(kind, failure.clone()))
-}
-
-fn changes(plan: &Plan, names: &[String], items_max: usize) -> Result<String, fmt::Error> {
-    let key = random_key();
-    let about = About {
-        items_max: Some(items_max),
-        ..About::default()
-    };
-    let mut out = Bounded::default();
-    write_plan_with(&mut out, plan, &[], about, Secrets::Hashed(names, &key))?;
-    Ok(out.0)
 }
 
 /// Returns an answer with as many items of its lists as fit.

@@ -1,5 +1,7 @@
 //! How browsers write what people fill in, in bodies of forms and behind the question mark of addresses.
 
+pub(super) use crate::http::with_query as address;
+
 /// Returns the fields of a form with their values; bytes that are no text become U+FFFD.
 pub(super) fn fields(body: &str) -> Vec<(String, String)> {
     let pairs = body.split('&').filter(|pair| !pair.is_empty());
@@ -8,26 +10,6 @@ pub(super) fn fields(body: &str) -> Vec<(String, String)> {
         (decoded(name), decoded(value))
     };
     pairs.map(field).collect()
-}
-
-/// Returns an address on this server with these parameters; empty ones are left out.
-pub(super) fn address(path: &str, parameters: &[(&str, &str)]) -> String {
-    let mut address = path.to_owned();
-    let given = parameters.iter().filter(|(_, value)| !value.is_empty());
-    for (place, (name, value)) in given.enumerate() {
-        address.push(if place == 0 { '?' } else { '&' });
-        address.push_str(name);
-        address.push('=');
-        for byte in value.bytes() {
-            match byte {
-                b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'-' | b'.' | b'_' => {
-                    address.push(byte.into())
-                }
-                _ => address.push_str(&format!("%{byte:02X}")),
-            }
-        }
-    }
-    address
 }
 
 fn decoded(text: &str) -> String {

@@ -12,6 +12,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
+use treekeeper_core::report::hosts::HostState;
 
 use super::Hooks;
 use crate::controller::{Measures, Snapshot};
@@ -129,7 +130,6 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         states.get_or_create(&label).set(i64::from(report.state == state));
     }
     registry.register("state", "The state of the cluster: one of these is 1", states);
-    let is = |state| i64::from(report.state == state);
     gauge(
         registry,
         "leader",
@@ -140,7 +140,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         registry,
         "stopped",
         "Whether ALL STOP is set",
-        is(Condition::Stopped),
+        i64::from(report.is_stopped),
     );
     let is_paused = report.state == Condition::Paused || !report.pauses.is_empty();
     gauge(
@@ -193,7 +193,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
 /// Adds how far the hosts are.
 fn hosts(registry: &mut Registry, report: &DaemonReport) {
     let hosts = Family::<HostLabel, Gauge>::default();
-    for state in ["failed", "behind", "converged"] {
+    for state in ["failed", "behind", "held", "converged"] {
         let is_so = |host: &&_| state == host_state(host);
         let count = report.hosts.iter().filter(is_so).count();
         let gauge = hosts.get_or_create(&HostLabel { state });
@@ -205,10 +205,9 @@ fn hosts(registry: &mut Registry, report: &DaemonReport) {
 }
 
 fn host_state(host: &treekeeper_core::report::status::HostReport) -> &'static str {
-    match (&host.error, host.behind) {
-        (Some(_), _) => "failed",
-        (None, true) => "behind",
-        (None, false) => "converged",
+    match host.state {
+        HostState::Waiting | HostState::Deploying => HostState::Behind.word(),
+        state => state.word(),
     }
 }
 
@@ -295,6 +294,7 @@ mod tests {
         treekeeper_hosts{state="behind"} 0
         treekeeper_hosts{state="converged"} 0
         treekeeper_hosts{state="failed"} 0
+        treekeeper_hosts{state="held"} 0
         treekeeper_hosts{state="missing"} 0
         treekeeper_http_requests_total{route="/metrics",code="200"} 1
         treekeeper_leader 1

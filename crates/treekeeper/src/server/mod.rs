@@ -17,6 +17,7 @@ mod limits;
 mod login;
 mod metrics;
 mod openapi;
+mod operations;
 mod orders;
 mod pages;
 mod patient;

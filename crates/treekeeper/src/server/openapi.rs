@@ -5,275 +5,17 @@ use std::sync::LazyLock;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde_json::{Map, Value, json};
-use treekeeper_core::access::Action;
 use treekeeper_core::model::check_name;
 
 use super::answer;
+use super::operations::{Kind, OPERATIONS, Operation, optional};
 use super::orders::REASON_MAX;
-
-/// One thing that the API does.
-pub(super) struct Operation {
-    pub(super) method: &'static str,
-    pub(super) path: &'static str,
-    pub(super) action: Action,
-    summary: &'static str,
-    parameters: &'static [Parameter],
-    /// The properties of the body of an order, besides its reason.
-    body: &'static [Parameter],
-    /// What its properties need of each other, as a schema; empty for nothing.
-    rules: &'static str,
-    /// The schema of the answer; none for a stream of events.
-    answer: &'static str,
-}
-
-/// Something that a request may name.
-struct Parameter {
-    name: &'static str,
-    is_required: bool,
-    about: &'static str,
-    kind: Kind,
-}
-
-#[derive(Clone, Copy)]
-enum Kind {
-    Text,
-    /// Not empty.
-    Word,
-    Reason,
-    Number,
-    Flag,
-    Path,
-    Time,
-    OneOf(&'static [&'static str]),
-}
-
-const fn needed(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
-    Parameter {
-        name,
-        is_required: true,
-        about,
-        kind,
-    }
-}
-
-const fn optional(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
-    Parameter {
-        name,
-        is_required: false,
-        about,
-        kind,
-    }
-}
-
-const fn reading(
-    path: &'static str,
-    answer: &'static str,
-    summary: &'static str,
-    parameters: &'static [Parameter],
-) -> Operation {
-    Operation {
-        method: "get",
-        path,
-        action: Action::Read,
-        summary,
-        parameters,
-        body: &[],
-        rules: "",
-        answer,
-    }
-}
-
-const fn order(
-    path: &'static str,
-    action: Action,
-    summary: &'static str,
-    body: &'static [Parameter],
-) -> Operation {
-    Operation {
-        method: "post",
-        path,
-        action,
-        summary,
-        parameters: &[],
-        body,
-        rules: "",
-        answer: "serve-order",
-    }
-}
-
-/// A pause of the hosts has no end, and the others have one.
-const PAUSES: &str = r#"{"oneOf": [
-    {"properties": {"what": {"const": "hosts"}, "path": {"type": "null"}, "until": {"type": "null"}}},
-    {"properties": {"what": {"const": "heal"}, "until": {"type": "string"}}, "required": ["until"]},
-    {"properties": {"what": {"const": "sync"}, "path": {"type": "null"}, "until": {"type": "string"}},
-     "required": ["until"]}
-]}"#;
-
-const FORCE: Parameter = optional(
-    "force",
-    Kind::Flag,
-    "Overrides ALL STOP and hosts that have not converged; needs the role admin",
-);
-
-const NO_BACKUP: Parameter = optional(
-    "no_backup",
-    Kind::Flag,
-    "Overwrites drift without a backup; needs the role admin",
-);
-
-const COMMIT: Parameter = optional(
-    "commit",
-    Kind::Text,
-    "The full id of the reviewed commit; any other is refused",
-);
-const TEXT: Parameter = optional("text", Kind::Flag, "Add the plan as people read it");
-
-/// Everything that the API does.
-pub(super) const OPERATIONS: &[Operation] = &[
-    reading("/api/v1/status", "serve-status", "The state of the cluster", &[]),
-    reading(
-        "/api/v1/plan",
-        "plan",
-        "What a sync of the newest commit would do",
-        &[
-            optional("back_to", Kind::Text, "Plan a rollback to this commit instead"),
-            TEXT,
-        ],
-    ),
-    reading(
-        "/api/v1/drift",
-        "plan",
-        "What others have changed since the deployed commit",
-        &[TEXT],
-    ),
-    reading("/api/v1/hosts", "hosts", "The hosts and their versions", &[]),
-    reading(
-        "/api/v1/history",
-        "history",
-        "The last deployments, newest first",
-        &[],
-    ),
-    reading(
-        "/api/v1/history/{number}",
-        "history-show",
-        "What one deployment changed",
-        &[needed("number", Kind::Number, "As the history lists it")],
-    ),
-    reading(
-        "/api/v1/tree",
-        "serve-tree",
-        "The children of a znode, up to 200",
-        &[
-            needed("path", Kind::Path, "The znode"),
-            optional(
-                "after",
-                Kind::Text,
-                "Only children whose names come after this one",
-            ),
-        ],
-    ),
-    reading(
-        "/api/v1/znode",
-        "serve-znode",
-        "A znode, its secrets masked",
-        &[needed("path", Kind::Path, "The znode")],
-    ),
-    reading(
-        "/api/v1/blame",
-        "blame",
-        "Where a znode comes from: file, line, commit, deployment",
-        &[needed("path", Kind::Path, "The znode")],
-    ),
-    reading(
-        "/api/v1/search",
-        "serve-search",
-        "The managed znodes whose path or properties have a text in them, up to 200",
-        &[needed("text", Kind::Word, "The text; its case doesn't matter")],
-    ),
-    reading(
-        "/api/v1/activity",
-        "serve-activity",
-        "The last 500 things that happened",
-        &[],
-    ),
-    reading(
-        "/api/v1/events",
-        "",
-        "Server-sent events with the names of what has changed; Last-Event-ID resumes them",
-        &[],
-    ),
-    reading("/api/v1/openapi.json", "openapi", "This description", &[]),
-    order(
-        "/api/v1/sync",
-        Action::Sync,
-        "Deploy the newest commit",
-        &[FORCE, NO_BACKUP, COMMIT],
-    ),
-    order("/api/v1/stop", Action::Stop, "Raise ALL STOP", &[]),
-    order(
-        "/api/v1/resume",
-        Action::Resume,
-        "End a stop or a pause of the hosts",
-        &[
-            optional(
-                "version",
-                Kind::Text,
-                "The version to put back; without it, the one that the stop replaced",
-            ),
-            optional(
-                "force",
-                Kind::Flag,
-                "Lets hosts run `version` although the tree is that of another commit",
-            ),
-        ],
-    ),
-    Operation {
-        rules: PAUSES,
-        ..order(
-            "/api/v1/pause",
-            Action::Pause,
-            "Hold the hosts, healing or syncs",
-            &[
-                needed("what", Kind::OneOf(&["hosts", "heal", "sync"]), "What is held"),
-                optional("path", Kind::Path, "Of a pause of healing: only here and below"),
-                optional(
-                    "until",
-                    Kind::Time,
-                    "When it ends; hosts hold until the next sync",
-                ),
-            ],
-        )
-    },
-    order(
-        "/api/v1/rollback",
-        Action::Rollback,
-        "Go back to an earlier commit, and pin the cluster there",
-        &[
-            needed(
-                "target",
-                Kind::Word,
-                "A commit, tag or branch, or how many deployments to go back",
-            ),
-            FORCE,
-        ],
-    ),
-    order("/api/v1/unpin", Action::Unpin, "Lift a pin", &[]),
-    order(
-        "/api/v1/abort",
-        Action::Abort,
-        "End the operation that runs now",
-        &[],
-    ),
-    order(
-        "/api/v1/heal",
-        Action::Heal,
-        "Revert changes of others now, also those that came back after every heal",
-        &[optional("path", Kind::Path, "Only here and below"), COMMIT],
-    ),
-];
 
 /// The schemas of answers, by the names that they have in docs/schema.
 const SCHEMAS: &[(&str, &str)] = &[
+    ("action", include_str!("../../schema/action.json")),
+    ("audit", include_str!("../../schema/audit.json")),
+    ("recovery", include_str!("../../schema/recovery.json")),
     ("blame", include_str!("../../schema/blame.json")),
     ("candidate", include_str!("../../schema/candidate.json")),
     ("changes", include_str!("../../schema/changes.json")),
@@ -383,7 +125,7 @@ fn described(operation: &Operation) -> Value {
     let (status, meaning) = if is_order {
         (
             "202",
-            "It is done, or recorded for the leader; activities name it by this id",
+            "It is done, or queued for the leader; /api/v1/actions/{id} has its outcome",
         )
     } else {
         ("200", "As the commands print it with --json")
@@ -439,6 +181,7 @@ fn kind(kind: Kind) -> Value {
         Kind::Number => json!({ "type": "integer", "minimum": 0 }),
         Kind::Flag => json!({ "type": "boolean" }),
         Kind::Path => json!({ "type": "string", "pattern": *PATH_PATTERN }),
+        Kind::Paths => json!({ "type": "array", "items": self::kind(Kind::Path) }),
         Kind::Time => json!({ "type": "string", "format": "date-time" }),
         Kind::OneOf(words) => json!({ "enum": words }),
     }

@@ -1,4 +1,4 @@
-//! Orders of people: what they may hold is in the body, as JSON; the answer is the order's id.
+//! Orders of people: what they may hold is in the body, as JSON; the answer is the action with its id.
 
 use std::sync::Arc;
 
@@ -7,19 +7,21 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use treekeeper_core::access::{Action, judge};
-use treekeeper_core::model::Revision;
+use treekeeper_core::model::order::Overrides;
+use treekeeper_core::model::{Intent, OnDrift, Revision};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::reply::Reply;
 
 use super::gate::Caller;
 use super::{Site, answer};
 use crate::app::Problem;
+use crate::app::request::SyncRequest;
 use crate::app::znode_path::znode_path;
-use crate::controller::{Hold, Order, What};
+use crate::controller::{Hold, Order, Submitted, What};
 
 /// The longest reason.
 pub(super) const REASON_MAX: usize = 1_000;
@@ -40,14 +42,41 @@ struct Plain {
 
 /// The body of `sync`.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 struct Sync {
     reason: Option<String>,
-    #[serde(default)]
-    force: bool,
-    #[serde(default)]
-    no_backup: bool,
     commit: Option<String>,
+    revision: Option<String>,
+    #[serde(flatten)]
+    overrides: Map<String, Value>,
+}
+
+/// The body of `restore`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Restore {
+    reason: Option<String>,
+    number: u64,
+    #[serde(default)]
+    paths: Vec<String>,
+    lock_wait_ms: Option<u64>,
+}
+
+/// The body of `drain`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Drain {
+    reason: Option<String>,
+    host: String,
+    #[serde(default)]
+    end: bool,
+}
+
+/// The body of `remove-host`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemoveHost {
+    reason: Option<String>,
+    host: String,
 }
 
 /// The body of `resume`.
@@ -66,8 +95,14 @@ struct Resume {
 struct Rollback {
     reason: Option<String>,
     target: String,
+    commit: Option<String>,
     #[serde(default)]
     force: bool,
+    #[serde(default)]
+    prune_roots: bool,
+    allow_delete: Option<usize>,
+    on_drift: Option<OnDrift>,
+    lock_wait_ms: Option<u64>,
 }
 
 /// The body of `pause`.
@@ -98,12 +133,6 @@ struct Heal {
     path: Option<String>,
 }
 
-/// The answer to an order that was taken.
-#[derive(Serialize)]
-struct Taken<'a> {
-    order: &'a str,
-}
-
 /// The id of an order, beside the answer, for the page that follows.
 #[derive(Clone, Debug)]
 pub(super) struct Given(pub(super) String);
@@ -112,28 +141,59 @@ pub(super) type Sent = (State<Arc<Site>>, Extension<Caller>, Bytes);
 
 /// Deploys the newest commit.
 pub(super) async fn sync(sent: Sent) -> Response {
+    take(sent, |sync: Sync| {
+        let overrides: Overrides =
+            serde_json::from_value(Value::Object(sync.overrides)).map_err(misshapen)?;
+        SyncRequest::new(Intent::Deploy, None, &overrides)?;
+        Ok(Wish {
+            needs: (overrides.overrides_anything() || sync.revision.is_some()).then_some(Action::Force),
+            what: What::sync(sync.revision, reviewed(sync.commit)?, overrides),
+            reason: sync.reason,
+        })
+    })
+    .await
+}
+
+/// Restores a backup.
+pub(super) async fn restore(sent: Sent) -> Response {
     take(
         sent,
-        |Sync {
+        |Restore {
              reason,
-             force,
-             no_backup,
-             commit,
+             number,
+             paths,
+             lock_wait_ms,
          }| {
-            Ok(Wish {
-                what: match reviewed(commit)? {
-                    Some(commit) => What::SyncCommit {
-                        commit,
-                        force,
-                        no_backup,
-                    },
-                    None => What::Sync { force, no_backup },
+            let paths = paths
+                .iter()
+                .map(|path| znode_path(path))
+                .collect::<Result<_, _>>()?;
+            plainly(
+                What::Restore {
+                    number,
+                    paths,
+                    lock_wait_ms,
                 },
-                reason,
-                needs: (force || no_backup).then_some(Action::Force),
-            })
+                Plain { reason },
+            )
         },
     )
+    .await
+}
+
+/// Takes a host out of service, or puts it back.
+pub(super) async fn drain(sent: Sent) -> Response {
+    take(sent, |Drain { reason, host, end }| {
+        plainly(What::Drain { host, end }, Plain { reason })
+    })
+    .await
+}
+
+/// Forgets a host.
+pub(super) async fn remove_host(sent: Sent) -> Response {
+    take(sent, |RemoveHost { reason, host }| {
+        plainly(What::RemoveHost { host }, Plain { reason })
+    })
     .await
 }
 
@@ -166,19 +226,25 @@ pub(super) async fn pause(sent: Sent) -> Response {
 
 /// Goes back to an earlier commit.
 pub(super) async fn rollback(sent: Sent) -> Response {
-    take(
-        sent,
-        |Rollback {
-             reason,
-             target,
-             force,
-         }| match target.is_empty() {
-            true => Err(Problem::usage(
+    take(sent, |body: Rollback| {
+        if body.target.is_empty() {
+            return Err(Problem::usage(
                 "`target` is a commit, tag or branch, or how many deployments to go back",
-            )),
-            false => plainly(What::Rollback { target, force }, Plain { reason }),
-        },
-    )
+            ));
+        }
+        let overrides = Overrides {
+            force: body.force,
+            prune_roots: body.prune_roots,
+            allow_delete: body.allow_delete,
+            on_drift: body.on_drift,
+            lock_wait_ms: body.lock_wait_ms,
+            ..Overrides::default()
+        };
+        plainly(
+            What::rollback(body.target, reviewed(body.commit)?, overrides),
+            Plain { reason: body.reason },
+        )
+    })
     .await
 }
 
@@ -211,6 +277,10 @@ fn reviewed(commit: Option<String>) -> Result<Option<Revision>, Problem> {
         Revision::parse(&text).ok_or_else(|| Problem::usage("`commit` is the full id of a commit"))
     };
     commit.map(parse).transpose()
+}
+
+fn misshapen(error: serde_json::Error) -> Problem {
+    Problem::usage(format!("the body is not what this takes: {error}"))
 }
 
 fn plainly(what: What, Plain { reason }: Plain) -> Result<Wish, Problem> {
@@ -256,7 +326,7 @@ async fn take<T: DeserializeOwned>(
     let fields = serde_json::from_slice::<Map<String, Value>>(body);
     let wish = fields
         .and_then(|fields| serde_json::from_value(Value::Object(fields)))
-        .map_err(|error| Problem::usage(format!("the body is not what this takes: {error}")))
+        .map_err(misshapen)
         .and_then(meant);
     let Wish { what, reason, needs } = match wish {
         Ok(wish) => wish,
@@ -274,15 +344,13 @@ async fn take<T: DeserializeOwned>(
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
     let by = holder.map(|holder| holder.name).unwrap_or_default();
-    match site.handle.order(Order { what, by, reason }).await {
-        Ok(id) => {
-            let taken = Reply::ok(Taken { order: id.as_str() });
-            let mut response = answer::json(StatusCode::ACCEPTED, &taken);
-            response.extensions_mut().insert(Given(id.as_str().to_owned()));
-            response
-        }
-        Err(problem) => answer::problem(&problem),
+    let Submitted { entry, problem } = site.handle.order(Order { what, by, reason }).await;
+    if let Some(problem) = problem {
+        return answer::problem_of_action(&problem, &entry);
     }
+    let mut response = answer::json(StatusCode::ACCEPTED, &Reply::ok(entry.report()));
+    response.extensions_mut().insert(Given(entry.id));
+    response
 }
 
 #[cfg(test)]

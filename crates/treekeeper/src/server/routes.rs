@@ -58,26 +58,26 @@ fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
         ("/api/v1/blame", read, get(api::blame)),
         ("/api/v1/search", read, get(api::search)),
         ("/api/v1/activity", read, get(api::activity)),
+        ("/api/v1/audit", read, get(api::audit)),
+        ("/api/v1/actions/{id}", read, get(api::action)),
         ("/api/v1/events", read, get(events::events)),
         ("/api/v1/openapi.json", read, get(openapi::openapi)),
-        ("/api/v1/sync", Admits::May(Action::Sync), post(orders::sync)),
-        ("/api/v1/stop", Admits::May(Action::Stop), post(orders::stop)),
-        (
-            "/api/v1/resume",
-            Admits::May(Action::Resume),
-            post(orders::resume),
-        ),
-        ("/api/v1/pause", Admits::May(Action::Pause), post(orders::pause)),
-        (
-            "/api/v1/rollback",
-            Admits::May(Action::Rollback),
-            post(orders::rollback),
-        ),
-        ("/api/v1/unpin", Admits::May(Action::Unpin), post(orders::unpin)),
-        ("/api/v1/abort", Admits::May(Action::Abort), post(orders::abort)),
-        ("/api/v1/heal", Admits::May(Action::Heal), post(orders::heal)),
     ];
-    others.into_iter().chain(forms).collect()
+    let actions = [
+        ("/api/v1/sync", Action::Sync, post(orders::sync)),
+        ("/api/v1/stop", Action::Stop, post(orders::stop)),
+        ("/api/v1/resume", Action::Resume, post(orders::resume)),
+        ("/api/v1/pause", Action::Pause, post(orders::pause)),
+        ("/api/v1/rollback", Action::Rollback, post(orders::rollback)),
+        ("/api/v1/unpin", Action::Unpin, post(orders::unpin)),
+        ("/api/v1/abort", Action::Abort, post(orders::abort)),
+        ("/api/v1/heal", Action::Heal, post(orders::heal)),
+        ("/api/v1/restore", Action::Restore, post(orders::restore)),
+        ("/api/v1/drain", Action::Drain, post(orders::drain)),
+        ("/api/v1/remove-host", Action::Drain, post(orders::remove_host)),
+    ];
+    let actions = actions.map(|(path, action, method)| (path, Admits::May(action), method));
+    others.into_iter().chain(actions).chain(forms).collect()
 }
 
 /// Returns all routes behind their gates.
@@ -176,7 +176,7 @@ async fn measured(State(site): State<Arc<Site>>) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::server::openapi::OPERATIONS;
+    use crate::server::operations::OPERATIONS;
 
     #[test]
     fn the_description_has_every_route_of_the_api_and_its_role() {

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use treekeeper_core::exchange::recall;
-use treekeeper_core::model::backup::unread_backups;
+use treekeeper_core::model::Ownership;
+use treekeeper_core::model::audit::AUDIT_PATH;
+use treekeeper_core::model::backup::BACKUPS_PATH;
 use treekeeper_core::model::cluster::{ClusterReading, OWN_PATH};
 use treekeeper_core::model::{LiveTree, ZnodePath};
 use treekeeper_core::operation::{Depth, Scope};
@@ -42,7 +44,7 @@ impl KnownCluster {
     ) -> Result<ClusterReading, ZkError> {
         let hosts = session.hosts.0.clone().unwrap_or_default();
         let known = Scope::new(vec![hosts.path().clone(), ZnodePath::fixed(OWN_PATH)], Vec::new())
-            .ignoring(&unread_backups());
+            .ignoring(&Ownership::ignoring(&[BACKUPS_PATH, AUDIT_PATH]));
         let Some(live) = self.up_to_date(session, &known).await? else {
             return read_cluster(session, depth).await;
         };

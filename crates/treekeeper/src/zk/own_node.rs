@@ -137,7 +137,8 @@ pub struct Elected {
 pub async fn elect(session: &Session, data: &[u8]) -> Result<Elected, ZkError> {
     let mut names = list_own(session, LEADER_PATH).await?;
     if election::role(&names, session.id()).is_none() {
-        create_candidate(session, data).await?;
+        let path = format!("{LEADER_PATH}/{}", election::candidate(session.id()));
+        create_sequential(session, &path, data, CreateMode::EphemeralSequential).await?;
         names = list_own(session, LEADER_PATH).await?;
     }
     let leader = match election::first(&names) {
@@ -152,19 +153,25 @@ pub async fn elect(session: &Session, data: &[u8]) -> Result<Elected, ZkError> {
     })
 }
 
-async fn create_candidate(session: &Session, data: &[u8]) -> Result<(), ZkError> {
-    let path = format!("{LEADER_PATH}/{}", election::candidate(session.id()));
+/// Creates a node whose name the server completes, and what is missing above it; returns its path. After a broken
+/// connection it may exist twice.
+pub(super) async fn create_sequential(
+    session: &Session,
+    path: &str,
+    data: &[u8],
+    mode: CreateMode,
+) -> Result<String, ZkError> {
     let create = || async {
         let acls = session.new_acls([]).await?;
         session
             .client
-            .create(&path, data, &acls.own, CreateMode::EphemeralSequential)
+            .create(path, data, &acls.own, mode)
             .await
-            .map(drop)
+            .map(|created| created.path)
     };
-    match session.repeat("creating", &path, create).await {
-        Err(ZkError::NoNode(_)) => create_parents(session, &path).await?,
+    match session.repeat("creating", path, create).await {
+        Err(ZkError::NoNode(_)) => create_parents(session, path).await?,
         created => return created,
     }
-    session.repeat("creating", &path, create).await
+    session.repeat("creating", path, create).await
 }

@@ -99,6 +99,11 @@ impl TreeWatch {
     pub fn reports(&self) -> Reports {
         mem::take(&mut self.shared.lock().reports)
     }
+
+    /// Shows `look` the same, and keeps it.
+    pub fn with_reports(&self, look: impl FnOnce(&Reports)) {
+        look(&self.shared.lock().reports);
+    }
 }
 
 impl Shared {

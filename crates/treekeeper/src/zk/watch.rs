@@ -9,7 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, watch};
 use treekeeper_core::model::ZnodePath;
+use treekeeper_core::model::audit::AUDIT_PATH;
 use treekeeper_core::model::cluster::OWN_PATH;
+use treekeeper_core::model::cluster::ROSTER_PATH;
 use treekeeper_core::model::pauses::PAUSES_PATH;
 use treekeeper_core::reconciler::election::LEADER_PATH;
 use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_PATH};
@@ -30,6 +32,8 @@ pub struct WatchedChanges {
     pub hosts: bool,
     /// Whether the leader may be another one, or somebody asks for something or holds it.
     pub called: bool,
+    /// Whether the audit log has another entry.
+    pub audit: bool,
     /// Whether too much was written to name it, or events were lost.
     pub everything: bool,
 }
@@ -45,12 +49,23 @@ impl WatchedChanges {
         !(self.paths.is_empty() || self.hosts || self.called || self.everything)
     }
 
-    fn add(&mut self, path: ZnodePath) {
-        if self.paths.len() < PATHS_MAX {
-            self.paths.insert(path);
-        } else {
-            self.everything = true;
+    /// Returns whether the managed tree may have been written.
+    pub fn are_of_the_tree(&self) -> bool {
+        self.everything || !self.paths.is_empty()
+    }
+
+    /// Returns the deepest znode that has all written ones below it, or is the only one; `None` for the root.
+    pub fn common(&self) -> Option<ZnodePath> {
+        let mut common = self.paths.first()?.clone();
+        while !self.paths.iter().all(|path| path.is_within(&common)) {
+            common = common.parent()?;
         }
+        (!common.is_root()).then_some(common)
+    }
+
+    fn include(&mut self, reports: &Reports) {
+        self.everything |= reports.are_lost || reports.paths.len() > PATHS_MAX;
+        self.paths.extend(reports.paths.iter().take(PATHS_MAX).cloned());
     }
 }
 
@@ -147,9 +162,14 @@ impl Watching {
     /// Returns what was written since this was asked last.
     pub fn take(&self) -> WatchedChanges {
         let mut changes = std::mem::take(&mut *self.shared.lock());
-        let Reports { paths, are_lost } = self.trees.reports();
-        changes.everything |= are_lost;
-        paths.into_iter().for_each(|path| changes.add(path));
+        changes.include(&self.trees.reports());
+        changes
+    }
+
+    /// Returns what [`Watching::take`] would, and leaves it there.
+    pub fn peek(&self) -> WatchedChanges {
+        let mut changes = self.shared.lock().clone();
+        self.trees.with_reports(|reports| changes.include(reports));
         changes
     }
 }
@@ -174,13 +194,21 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &Watched) {
             shared.note(|changes| (changes.called, changes.everything) = (true, true));
         }
         // Another session is needed, and with it another candidate.
-        (WatchEvent::Ended, _) => shared.note(|changes| (changes.called, changes.everything) = (true, true)),
+        (WatchEvent::Ended, _) => {
+            shared.is_interrupted.store(true, Ordering::Relaxed);
+            shared.note(|changes| (changes.called, changes.everything) = (true, true));
+        }
         (WatchEvent::Node(..), Watched::Hosts) => shared.note(|changes| changes.hosts = true),
         (WatchEvent::Node(kind, path), Watched::Own(aborts)) => {
             if *kind == EventKind::Created && is_abort(path) {
                 aborts.send_replace(());
             }
-            shared.note(|changes| changes.called |= is_call(path));
+            shared.note(|changes| {
+                changes.called |= is_call(path);
+                // A host that is drained or removed blocks no sync.
+                changes.hosts |= path.starts_with(ROSTER_PATH);
+                changes.audit |= path.starts_with(AUDIT_PATH);
+            });
         }
     }
 }
@@ -195,4 +223,27 @@ fn is_call(path: &str) -> bool {
 fn is_abort(path: &str) -> bool {
     let name = path.strip_prefix(REQUESTS_PATH);
     name.and_then(|name| name.strip_prefix('/')) == Some(ABORT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_look_covers_all_that_was_written() {
+        let of = |paths: &[&'static str]| {
+            let paths = paths.iter().map(|path| ZnodePath::fixed(path)).collect();
+            WatchedChanges {
+                paths,
+                ..WatchedChanges::default()
+            }
+            .common()
+            .map(|path| path.to_string())
+        };
+        assert_eq!(of(&["/a/b"]).as_deref(), Some("/a/b"));
+        assert_eq!(of(&["/a/b", "/a/b/c"]).as_deref(), Some("/a/b"));
+        assert_eq!(of(&["/a/b/x", "/a/c", "/a/b"]).as_deref(), Some("/a"));
+        assert_eq!(of(&["/a", "/b"]), None);
+        assert_eq!(of(&[]), None);
+    }
 }

@@ -98,8 +98,9 @@ impl Replica {
     /// Gives an order, and returns its id, or why it is refused.
     fn order(&self, what: What) -> Result<String, String> {
         let taken = wait(self.handle.order(by_jim(what)));
-        let id = taken.map_err(|problem| problem.to_string())?;
-        Ok(id.as_str().to_owned())
+        taken
+            .problem
+            .map_or(Ok(taken.entry.id), |problem| Err(problem.to_string()))
     }
 
     /// Returns the activities, with commits replaced by one word.
@@ -177,13 +178,14 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     replica.wait_for("in-sync");
     assert_snapshot!(replica.said(&[&first, &second]), @"
     Stop: ALL STOP: no host deploys and no sync runs.
-    Resumed: hosts should run COMMIT.
-    Abort: the running operation ends.
+    Resume: Resumed: hosts should run COMMIT.
+    Abort: The running operation ends.
     Interrupted; nothing was written.
     Resume: the cluster is neither stopped nor paused: its version is COMMIT.
-    Sync: given to the leader.
+    Sync: queued for the leader.
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
 }
 
@@ -265,8 +267,10 @@ fn a_standby_gives_orders_to_the_leader() {
     The tree is as deployed.
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     Rollback to 1: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Rollback to 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.direct.stdout(&["history"]).matches(" jim").count(), @"2");
 }

@@ -53,6 +53,26 @@ fn a_damaged_mirror_is_made_again() {
 }
 
 #[test]
+fn a_fetch_into_a_pack_with_overwritten_objects_rebuilds_the_mirror() {
+    let repository = Repository::new();
+    repository.commit(&[("a.zk", "/a")]);
+    fetched(&repository);
+    let packs = fs::read_dir(options(&repository).mirror.join("objects/pack")).unwrap();
+    for path in packs
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(|path| path.extension().is_some_and(|end| end == "pack"))
+    {
+        let mut bytes = fs::read(&path).unwrap();
+        bytes[20..170].fill(0);
+        fs::remove_file(&path).unwrap();
+        fs::write(&path, bytes).unwrap();
+    }
+    repository.commit(&[("a.zk", "/b")]);
+    assert_eq!(read(options(&repository)), "a.zk=/b");
+}
+
+#[test]
 fn a_blob_that_is_not_what_its_id_says_is_never_returned() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a"), ("b.zk", "/b")]);

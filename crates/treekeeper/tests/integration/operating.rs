@@ -251,13 +251,16 @@ fn is_duration(word: &str) -> bool {
 fn replaced_word(word: &str) -> String {
     let core = word.trim_end_matches(|end: char| end.is_whitespace() || "(),;'\"`:.".contains(end));
     let end = &word[core.len()..];
-    let is_time = core.len() == 20 && core.ends_with('Z') && core.as_bytes()[10] == b'T';
+    let is_time = matches!(core.len(), 20 | 24) && core.ends_with('Z') && core.as_bytes()[10] == b'T';
     let is_hex = |text: &str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_age = core
         .strip_suffix(['s', 'm', 'h'])
         .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()));
     let core = if is_time {
-        "2026-01-02T03:04:05Z".to_owned()
+        format!(
+            "2026-01-02T03:04:05{}Z",
+            if core.len() == 24 { ".678" } else { "" }
+        )
     } else if core.starts_with("0x") && end.starts_with(')') {
         "0x2a".to_owned()
     } else if is_duration(core) {

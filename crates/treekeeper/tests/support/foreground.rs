@@ -42,8 +42,13 @@ impl Foreground {
         }
     }
 
-    /// Reads standard output up to the first line that contains these words, and returns it.
+    /// Reads standard output up to the first line that contains these words, and returns it without a daemon's timestamp.
     pub fn line_with(&mut self, words: &str) -> String {
+        without_time(&self.line_with_time(words)).to_owned()
+    }
+
+    /// The same, as it was printed.
+    pub fn line_with_time(&mut self, words: &str) -> String {
         let until = Instant::now() + TIME_MAX;
         loop {
             let rest = until.saturating_duration_since(Instant::now());
@@ -98,6 +103,13 @@ impl Foreground {
         }
         text
     }
+}
+
+fn without_time(line: &str) -> &str {
+    let timed = line
+        .split_once(' ')
+        .filter(|(time, _)| time.parse::<jiff::Timestamp>().is_ok());
+    timed.map_or(line, |(_, rest)| rest)
 }
 
 /// Reads lines as they come.

@@ -131,7 +131,7 @@ impl OtherClient {
         names
     }
 
-    /// Reads a subtree, parents first and children by name; `/zookeeper` is left out.
+    /// Reads a subtree, parents first and children by name; `/zookeeper` and the audit log are left out.
     pub fn dump(&self, path: &str) -> Vec<DumpedNode> {
         let mut nodes = Vec::new();
         self.dump_into(path, &mut nodes);
@@ -161,7 +161,7 @@ impl OtherClient {
         }
         for child in self.children(path) {
             let child = join(path, &child);
-            if child != "/zookeeper" {
+            if child != "/zookeeper" && child != "/treekeeper/audit" {
                 self.dump_into(&child, nodes);
             }
         }

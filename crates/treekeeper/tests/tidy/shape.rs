@@ -168,3 +168,35 @@ fn each_fault_is_seen() {
     assert_eq!(machines("x", &["a\n", "/ho", "me/jim"].concat()).len(), 1);
     assert!(machines("x", "a tidy line").is_empty());
 }
+
+/// The server gets plans as `MaskedPlan` and znodes as reports, so that no page can forget to mask.
+#[test]
+fn the_server_names_no_type_with_unmasked_data() {
+    const UNMASKED: [&str; 8] = [
+        "Receipt",
+        "Secrets",
+        "DisplayOptions",
+        "LiveTree",
+        "LiveNode",
+        "DesiredTree",
+        "Properties",
+        "Session",
+    ];
+    let mut faults = Vec::new();
+    for source in production_sources()
+        .iter()
+        .filter(|source| source.path.starts_with("crates/treekeeper/src/server/"))
+    {
+        let text = source.production();
+        let imports: String = text
+            .split(';')
+            .filter(|item| item.trim_start().starts_with("use "))
+            .collect();
+        let named = UNMASKED
+            .iter()
+            .chain(&["Plan", "Change"])
+            .filter(|name| words(&imports).contains(**name));
+        faults.extend(named.map(|name| format!("{}: imports {name}", source.path)));
+    }
+    report(&faults);
+}

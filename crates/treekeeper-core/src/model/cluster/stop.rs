@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
+use crate::model::Revision;
 use crate::model::{ClusterVersion, printable};
 
 /// Hosts with an error that are shown at once; more would hide the first.
@@ -23,6 +24,9 @@ pub struct StopNote {
     /// The data version that `/hosts` got by this stop: at any other, another client has written there since.
     #[serde(default)]
     pub hosts_data_version: Option<i32>,
+    /// Whether the host `by` raised it because the replaced version failed there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_failure: bool,
 }
 
 impl StopNote {
@@ -70,6 +74,43 @@ impl FailingHost {
     }
 }
 
+/// The deployed commit, where its deploy has failed on hosts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedDeploy {
+    pub commit: Revision,
+    /// Safe to print.
+    pub hosts: Vec<String>,
+    /// The commit that those hosts still run, if they report one.
+    pub last_good: Option<Revision>,
+}
+
+impl FailedDeploy {
+    /// Returns the failed deploy of a cluster: a host has stopped it for that reason, or reports an error and lacks the commit.
+    pub fn of(cluster: &ClusterReading) -> Option<FailedDeploy> {
+        let commit = cluster.deployed().filter(|_| !cluster.state.is_applying())?;
+        let lacks_it = |host: &&Host| !host.version.as_ref().is_some_and(|version| version.is(&commit));
+        let lagging: Vec<&Host> = cluster.hosts.iter().filter(lacks_it).collect();
+        let is_retrying = |host: &Host| matches!(host.state.as_deref(), Some("deploying" | "waiting"));
+        let failing = lagging
+            .iter()
+            .filter(|host| host.error.is_some() && !is_retrying(host));
+        let mut hosts: Vec<String> = failing.clone().map(|host| host.name.clone()).collect();
+        if hosts.is_empty() {
+            // The znode of the host is gone with its agent.
+            let note = cluster.stop_note().filter(|note| note.is_failure)?;
+            hosts.push(printable(&note.by).into_owned());
+        }
+        let last_good = failing
+            .chain(&lagging)
+            .find_map(|host| host.version.as_ref()?.revision());
+        Some(FailedDeploy {
+            commit,
+            hosts,
+            last_good,
+        })
+    }
+}
+
 impl Host {
     /// Returns what it says went wrong, cut if it is long.
     pub fn error_cut(&self) -> Option<String> {
@@ -87,6 +128,7 @@ mod tests {
 
     fn note(hosts_data_version: Option<i32>) -> StopNote {
         StopNote {
+            is_failure: false,
             reason: None,
             by: "jim".to_owned(),
             at: "1970-01-01T00:00:00Z".to_owned(),

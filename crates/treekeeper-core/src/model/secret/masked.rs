@@ -1,7 +1,8 @@
 //! Data with the secrets in them masked: to be shown, never to be written.
 
 use super::{
-    MASK, is_one_of, is_secret_place, items_behind_options, keys_beside, looks_secret, without_secrets,
+    MASK, Neighbors, bytes_without_secrets, is_one_of, is_secret_place, items_behind_options, keys_beside,
+    looks_secret, without_secrets,
 };
 use crate::model::{LiveTree, Properties, Text, Value, ZnodePath, decode, encode};
 
@@ -9,14 +10,22 @@ use crate::model::{LiveTree, Properties, Text, Value, ZnodePath, decode, encode}
 ///
 /// Targets of links stay: they are paths.
 pub fn mask_tree(tree: &mut LiveTree, extra: &[String]) {
-    let ids: Vec<_> = tree.walk().collect();
-    for id in ids {
-        let path = tree.path(id);
-        let node = tree.content_mut(id);
-        if node.data.is_empty() {
-            continue;
-        }
-        node.data = masked_data(&path, &node.data, extra).into();
+    let mask = |id| {
+        let (path, data) = (tree.path(id), &tree.content(id).data);
+        let neighbors = Neighbors::of(&path, |other| {
+            tree.find(other).map(|id| &tree.content(id).data[..])
+        });
+        let is_secret = is_secret_place(&path, extra) || neighbors.name_a_secret(extra);
+        let entries = masked_entries(decode(data).into_properties().into_entries(), is_secret, extra);
+        (id, encode(&Properties::from_entries(entries)).unwrap_or_default())
+    };
+    let masked: Vec<_> = tree
+        .walk()
+        .filter(|id| !tree.content(*id).data.is_empty())
+        .map(mask)
+        .collect();
+    for (id, data) in masked {
+        tree.content_mut(id).data = data.into();
     }
 }
 
@@ -66,14 +75,15 @@ fn hidden(value: &Value) -> Value {
 fn within(value: Value, extra: &[String]) -> Value {
     let text = |text: &str| without_secrets(text, extra, |_| MASK.to_owned()).into_owned();
     match value {
-        Value::String(found) => match found.as_str() {
-            Some(found) => Value::String(Text::from(text(found).as_str())),
-            None => Value::String(found),
+        Value::String(found) => match text(&found.to_str_lossy()) {
+            masked if masked == found.to_str_lossy() => Value::String(found),
+            masked => Value::String(Text::from(masked)),
         },
-        Value::Bytes(bytes) => match std::str::from_utf8(&bytes) {
-            Ok(found) => Value::Bytes(text(found).into_bytes().into()),
-            Err(_) => Value::Bytes(bytes),
-        },
+        Value::Bytes(bytes) => Value::Bytes(
+            bytes_without_secrets(&bytes, extra, |_| MASK.to_owned())
+                .into_owned()
+                .into(),
+        ),
         Value::Array(items) => {
             let secret = items_behind_options(&items, extra);
             let item = |(place, item): (usize, Value)| match secret.binary_search(&place).is_ok() {

@@ -5,7 +5,7 @@ use super::{looks_secret, secrets_in};
 use crate::model::{Text, Value};
 
 /// Keys of the value that another key beside them names, and of the secrets in a manifest of the kind `Secret`.
-const VALUES: [&str; 8] = [
+pub(super) const VALUES: [&str; 8] = [
     "binaryData",
     "content",
     "data",

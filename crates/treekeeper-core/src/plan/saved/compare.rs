@@ -7,7 +7,7 @@ use super::write::{write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
 use crate::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
 use crate::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
-use crate::plan::{Change, Plan};
+use crate::plan::{Change, Plan, Secrets};
 
 /// One thing that a saved plan is based on and that has changed; safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl SavedPlan {
             match now.remove(operation.path.as_str()) {
                 Some(change) => {
                     let differs = self.differs(operation, change, live, &parents);
-                    stale.extend(differs.or_else(|| self.misleads(operation, change, secret_names)));
+                    stale.extend(differs.or_else(|| self.misleads(operation, (plan, change), secret_names)));
                 }
                 None if remaining == Remaining::Rest => {}
                 None => stale.push(gone(operation, live)),
@@ -163,18 +163,28 @@ impl SavedPlan {
     fn misleads(
         &self,
         operation: &SavedOperation,
-        change: &Change,
+        (plan, change): (&Plan, &Change),
         secret_names: &[String],
     ) -> Option<StaleItem> {
         let data = change.data()?;
-        let mut text = String::new();
-        // Writing to a String cannot fail.
-        let _ = if self.is_of_first_release {
-            write_properties_as_first_release(&mut text, data, &self.key, secret_names)
-        } else {
-            write_properties(&mut text, change.path(), data, &self.key, secret_names)
+        let is_shown_by = |secrets: Secrets<'_>| {
+            let mut text = String::new();
+            // Writing to a String cannot fail.
+            let _ = if self.is_of_first_release {
+                write_properties_as_first_release(&mut text, data, &self.key, secret_names)
+            } else {
+                write_properties(&mut text, data, &self.key, secrets)
+            };
+            serde_json::from_str(&text).ok() == operation.properties
         };
-        (serde_json::from_str(&text).ok() != operation.properties).then(|| {
+        let alone = Secrets::Hashed(secret_names, &self.key).at(change.path());
+        // Release 0.2.0 masked nothing for its neighbors, and nothing in data that are not UTF-8 text.
+        let is_binary = data.contains(&0) || std::str::from_utf8(data).is_err();
+        let masked = plan.secrets_at(change.path(), alone);
+        let mut maskings = [masked, alone]
+            .into_iter()
+            .chain(is_binary.then_some(Secrets::Shown));
+        (!maskings.any(is_shown_by)).then(|| {
             StaleItem::new(
                 change.path().as_str(),
                 "the properties that the plan shows",

@@ -53,7 +53,7 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &Saving<'_>) -> fmt::Res
     head(&mut out, plan, saving)?;
     let parents: BTreeMap<&ZnodePath, Zxid> = plan.parents.iter().map(|(path, zxid)| (path, *zxid)).collect();
     list(&mut out, "operations", &plan.changes, |out, change| {
-        operation(out, change, &parents, saving)
+        operation(out, (plan, change), &parents, saving)
     })?;
     list(&mut out, "spared", &plan.spared, write_spared)?;
     list(&mut out, "orphans", &plan.orphans, write_orphan)?;
@@ -123,7 +123,7 @@ fn field(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
 
 fn operation(
     out: &mut impl Write,
-    change: &Change,
+    (plan, change): (&Plan, &Change),
     parents: &BTreeMap<&ZnodePath, Zxid>,
     saving: &Saving<'_>,
 ) -> fmt::Result {
@@ -142,7 +142,8 @@ fn operation(
     }
     if let Some(data) = change.data() {
         write!(out, ",\"data\":\"{}\",\"properties\":", saving.key.short(data))?;
-        write_properties(out, change.path(), data, &saving.key, saving.secret_names)?;
+        let secrets = plan.secrets_at(change.path(), Secrets::Hashed(saving.secret_names, &saving.key));
+        write_properties(out, data, &saving.key, secrets)?;
     }
     out.write_str("}")
 }
@@ -150,12 +151,10 @@ fn operation(
 /// Writes the properties that a change leaves, as the reader of a plan sees them.
 pub(super) fn write_properties(
     out: &mut impl Write,
-    path: &ZnodePath,
     data: &[u8],
     hash_key: &HashKey,
-    secret_names: &[String],
+    secrets: Secrets<'_>,
 ) -> fmt::Result {
-    let secrets = Secrets::Hashed(secret_names, hash_key).at(path);
     let properties = decode(data).into_properties();
     let secrets = secrets.among(&[properties.entries()]);
     out.write_str("{")?;

@@ -31,7 +31,7 @@ fn one_sentence_says_how_the_cluster_is() {
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
     insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand. `treekeeper resume` ends it.");
     insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is neither a string, a number, None nor False.");
-    insta::assert_snapshot!(said("false", &[]), @"Paused: the version is False; the next sync does not wait for hosts to converge.");
+    insta::assert_snapshot!(said("false", &[]), @"Paused: the version is False; the next sync does not wait for hosts to converge. `treekeeper resume` ends it.");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
         set: 2,
         delete: 3,
     }));
-    insta::assert_snapshot!(serde_json::to_value(&known).unwrap(), @r#"{"ahead":null,"commit":null,"denied":[],"drift":{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1},"files":null,"holder":null,"hosts":[{"behind":true,"error":null,"name":"a","version":null}],"lock":[],"missing":[],"orphans":null,"paused":false,"pauses":[],"rollout":null,"state":null,"status":"Converging: 0 of 1 hosts at v1.","stop":null,"stopped":false,"version":"v1","waiters":[]}"#);
+    insta::assert_snapshot!(serde_json::to_value(&known).unwrap(), @r#"{"ahead":null,"commit":null,"denied":[],"drift":{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1},"failed_deploy":null,"files":null,"holder":null,"holds":[],"hosts":[{"behind":true,"error":null,"name":"a","state":"behind","version":null}],"lock":[],"missing":[],"orphans":null,"paused":false,"pauses":[],"rollout":null,"state":null,"status":"Converging: 0 of 1 hosts at v1.","stop":null,"stopped":false,"version":"v1","waiters":[]}"#);
     let unknown = report(Drift::Unknown(NoDrift::NoRepository));
     assert_eq!(
         serde_json::to_value(&unknown.drift).unwrap(),

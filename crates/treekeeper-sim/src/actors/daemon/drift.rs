@@ -23,7 +23,11 @@ impl Daemon<'_> {
             Ok(deployed) => deployed,
             Err(reason) => return Some((Ending::Succeeded, Drift::Unknown(reason))),
         };
+        self.compared = Some(deployed.clone());
         let receipt = self.measure(&deployed, None).await;
+        if receipt.plan.is_some() {
+            self.unlisted_roots = receipt.unlisted_roots(self.known.state());
+        }
         let (mut ending, mut drift) = (ended(&receipt), measured(&receipt));
         if heals
             && drift.is_found()
@@ -134,12 +138,17 @@ impl Daemon<'_> {
             return;
         };
         let roots = cluster.state.state().into_iter().flat_map(|state| &*state.roots);
-        self.watched = roots.cloned().chain(["hosts".to_owned()]).collect();
+        let watched: BTreeSet<String> = roots
+            .chain(&self.unlisted_roots)
+            .cloned()
+            .chain(["hosts".to_owned()])
+            .collect();
+        let is_other = std::mem::replace(&mut self.watched, watched.clone()) != watched;
         let old = self.watch.replace(match self.watch {
             Some(watch) if watch.is_of(session.client) => watch,
             _ => self.scene.world.watch(session.client),
         });
-        if old.is_some_and(|old| !old.is_of(session.client)) {
+        if is_other || old.is_some_and(|old| !old.is_of(session.client)) {
             // What happened between the two was not watched.
             let now = self.now();
             self.hear(Event::CompareBy(now));

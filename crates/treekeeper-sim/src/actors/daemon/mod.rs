@@ -13,7 +13,8 @@ use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::reconciler::{
     Drift, Ending, Event, Heals, Moment, Reconciler, Role, Schedule, Step, Syncing, Work,
 };
-use treekeeper_core::report::daemon::Known;
+use treekeeper_core::report::drift::Compared;
+use treekeeper_core::report::known::Known;
 
 use super::Scene;
 use crate::checker::{self, DaemonId, Standing};
@@ -49,11 +50,17 @@ struct Daemon<'a> {
     /// What was healed; a new leader reads first what the one before has left.
     heals: Option<Heals>,
     known: Known,
+    /// A moment up to which the running work has accounted for every write to the tree.
+    accounted_at: Option<String>,
+    /// The commit that the known drift is measured against.
+    compared: Option<Compared>,
     mirror: &'a mut Mirror,
     session: Option<Session>,
     watch: Option<Watch>,
     /// The top-level znodes that it watches.
     watched: BTreeSet<String>,
+    /// Those among them that the state does not list.
+    unlisted_roots: Vec<String>,
     /// What the watches said since it was last looked at.
     news: News,
     /// Whether replicas or their requests were among it.
@@ -94,6 +101,9 @@ pub async fn daemon(scene: Rc<Scene>, lock: LockStyle) {
             reconciler: Reconciler::new(schedule, world.below(u64::MAX), Moment::ZERO),
             heals: None,
             known: Known::default(),
+            accounted_at: None,
+            compared: None,
+            unlisted_roots: Vec::new(),
             mirror: &mut mirror,
             session: None,
             watch: None,
@@ -161,6 +171,10 @@ impl Daemon<'_> {
         let now = self.now();
         self.reconciler.ended(work, ending, now);
         self.known.is_stalled = self.reconciler.is_stalled(now);
+        self.known.is_unverified = self.reconciler.is_unverified() && !self.has_bug(Bug::InSyncUnverified);
+        if let Some(at) = self.accounted_at.take().filter(|_| !self.known.is_unverified) {
+            self.known.drift_at = Some(at).filter(|_| self.reconciler.is_comparing());
+        }
         self.publish();
         world.with_checker(|checker| checker.daemon_works_no_more(self.id));
         if self.has_bug(Bug::HookForgotten) {

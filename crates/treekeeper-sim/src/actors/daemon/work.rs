@@ -5,6 +5,7 @@ use treekeeper_core::operation::{Depth, Mode, Outcome, Receipt};
 use treekeeper_core::plan::Counts;
 use treekeeper_core::reconciler::{Ending, Event, Work};
 use treekeeper_core::report::daemon::DaemonReport;
+use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::drift::{Drift, NoDrift};
 use treekeeper_core::report::ending;
 use treekeeper_core::report::status::StatusReport;
@@ -12,6 +13,7 @@ use treekeeper_core::report::status::StatusReport;
 use super::Daemon;
 use crate::actors::treekeeper::{Ask, access, drive, sync};
 use crate::checker::{Published, Who};
+use crate::commit::root_of;
 use crate::driver::{read_cluster, run_on};
 use crate::process::Session;
 use crate::sabotage::Bug;
@@ -25,6 +27,8 @@ impl Daemon<'_> {
             self.part().await;
             return Ending::Failed;
         }
+        let is_scan = matches!(work, Work::Glance | Work::Compare | Work::Heal);
+        let heard_until = self.known.cluster.as_ref().map(|(_, read_at)| read_at.clone());
         let done = match work {
             Work::Join | Work::Obey => Some((Ending::Succeeded, self.drift())),
             Work::Deploy => Some(self.look(Mode::Apply).await),
@@ -37,6 +41,7 @@ impl Daemon<'_> {
         let id = self.id;
         let world = self.scene.world.clone();
         world.with_checker(|checker| checker.daemon_reads(id));
+        let read_at = world.with_checker(|checker| checker.moment()).to_string();
         let Some(cluster) = self.observe().await else {
             self.part().await;
             return Ending::Failed;
@@ -45,8 +50,25 @@ impl Daemon<'_> {
         let Some((ending, drift)) = done else {
             return Ending::Failed;
         };
+        self.hear_news();
+        let is_connected = self
+            .watch
+            .is_some_and(|watch| world.written_since(&watch).is_some());
+        let is_quiet = is_connected
+            && !self.news.is_broken
+            && self.news.paths.iter().all(|path| root_of(path) == "hosts");
+        self.accounted_at = match is_quiet || self.has_bug(Bug::InSyncUnverified) {
+            true => Some(read_at.clone()),
+            false => heard_until.filter(|_| is_scan),
+        };
+        let compared = Compared::of(&cluster).ok();
+        if std::mem::replace(&mut self.compared, compared.clone())
+            .is_some_and(|before| Some(before) != compared)
+        {
+            self.hear(Event::CompareBy(self.now()));
+        }
         if !self.has_bug(Bug::StaleStatus) || self.known.cluster.is_none() {
-            self.known.cluster = Some((StatusReport::of(&cluster, &[], drift), String::new()));
+            self.known.cluster = Some((StatusReport::of(&cluster, &[], drift), read_at));
         }
         ending
     }
@@ -65,11 +87,15 @@ impl Daemon<'_> {
         if receipt.revision.is_some() {
             self.hear(Event::GitAnswered);
         }
-        self.known.look = Some(ending::Ending::of(&receipt, &[]));
-        let drift = match receipt.outcome {
+        self.known.note_look(ending::Ending::of(&receipt, &[]), "");
+        let drift = match receipt.synced_plan() {
             // What was deployed just now was read back.
-            Outcome::Applied => Drift::Known(Counts::default()),
-            _ => self.drift(),
+            Some(plan) => {
+                self.compared = None;
+                self.unlisted_roots = receipt.unlisted_roots(self.known.state());
+                Drift::Known(Counts::of(&plan.left))
+            }
+            None => self.drift(),
         };
         (ended(&receipt), drift)
     }
@@ -130,6 +156,7 @@ impl Daemon<'_> {
             commit: report.commit,
             target: report.target,
             reasons: report.blockers,
+            drift_at: report.observed.drift.and_then(|at| at.parse().ok()),
         };
         let (world, id) = (&self.scene.world, self.id);
         world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", report.sentence));
@@ -142,7 +169,7 @@ pub(super) fn ended(receipt: &Receipt) -> Ending {
     match &receipt.outcome {
         Outcome::InSync | Outcome::Planned | Outcome::Applied => Ending::Succeeded,
         Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => Ending::Blocked,
-        Outcome::Invalid(_) => Ending::Rejected,
-        Outcome::Failed(_) | Outcome::Unknown(_) => Ending::Failed,
+        outcome if ending::needs_another_commit(outcome) => Ending::Rejected,
+        _ => Ending::Failed,
     }
 }

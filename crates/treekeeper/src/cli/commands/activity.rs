@@ -1,9 +1,9 @@
 //! `activity`: what the daemon did and heard.
 
 use clap::Args;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 

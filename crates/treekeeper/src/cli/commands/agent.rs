@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use treekeeper_core::model::printable;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 
 use crate::agent::{self, Agent, Preview};
 use crate::app::Problem;
-use crate::cli::exit::Exit;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;

@@ -4,13 +4,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use treekeeper_core::model::Grants;
+use treekeeper_core::model::Intent;
 use treekeeper_core::model::OnDrift;
+use treekeeper_core::model::order::Overrides;
+use treekeeper_core::operation::Receipt;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, summary};
 
 use crate::app::request::SyncRequest;
 use crate::app::{Problem, plan_file, sync};
-use crate::cli::exit::Exit;
+use crate::cli::action::{Ended, Reason};
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
@@ -51,10 +54,35 @@ pub struct ApplyArgs {
     /// Take over a tree that was managed with another repository, --path, --overlay or lock style
     #[arg(long)]
     adopt: bool,
+    #[command(flatten)]
+    why: Reason,
 }
 
 /// Applies the plan and returns the exit code: 7 if it is stale.
 pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
+    let overrides = Overrides {
+        force: options.force,
+        adopt: options.adopt,
+        allow_rewind: options.allow_rewind,
+        allow_delete: options.allow_delete,
+        on_drift: options.on_drift.asked(),
+        ..Overrides::default()
+    };
+    let here = || apply_here(global, options, &overrides);
+    if !overrides.lifts_a_check() && options.why.reason.is_none() {
+        return Ok(Exit::of(&here()?.outcome));
+    }
+    let request = format!("apply of a saved plan{overrides}");
+    options.why.recording(global, ("apply", &request), || {
+        Ok(Ended::of_sync(
+            &here()?,
+            global.settings()?.secret_names(),
+            Command::Apply,
+        ))
+    })
+}
+
+fn apply_here(global: &Global, options: &ApplyArgs, overrides: &Overrides) -> Result<Receipt, Problem> {
     let settings = global.settings()?;
     let connection = SessionOptions {
         insists_on_hosts: options.adopt,
@@ -76,24 +104,14 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
     plan_file::check_servers(&saved, &syncer)?;
-    let request = SyncRequest {
-        grants: Grants {
-            force: options.force,
-            adopt: options.adopt,
-            rewind: options.allow_rewind,
-            prune_roots: false,
-            allow_delete: options.allow_delete,
-        },
-        on_drift: options.on_drift.asked(),
-        ..SyncRequest::default()
-    };
+    let request = SyncRequest::new(Intent::Deploy, None, overrides)?;
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::apply(&syncer, repository, saved, &request);
     let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
     if global.json {
         View::plain(true, Command::Apply).print(&receipt, &settings.redaction())?;
     }
-    let exit = ending::report(&receipt, settings.secret_names(), Command::Apply);
+    ending::report(&receipt, settings.secret_names(), Command::Apply);
     if !global.quiet {
         say::lines(&summary::changes(&receipt, global.changes_shown_max()));
         say::lines(&summary::lines(&receipt, "Synced"));
@@ -101,5 +119,5 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     if receipt.outcome.is_success() {
         ending::print_late_signal();
     }
-    Ok(exit)
+    Ok(receipt)
 }

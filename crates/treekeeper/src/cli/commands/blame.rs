@@ -1,15 +1,16 @@
 //! `blame`: where a znode or property comes from.
 
 use clap::Args;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::blame::{Looked, Reading, blame};
 use crate::app::session::on_session;
 use crate::app::znode_path::znode_path;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
+use crate::cli::server::ServerArgs;
 use crate::cli::stdout::print_bytes;
 
 const EXAMPLES: &str = "Examples:
@@ -30,10 +31,22 @@ pub struct BlameArgs {
     /// Use the files of this commit, tag or branch instead of the deployed commit
     #[arg(long, value_name = "REV")]
     revision: Option<String>,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// Prints where the znode or its property comes from.
 pub fn run(global: &Global, options: &BlameArgs) -> Result<Exit, Problem> {
+    if let Some(daemon) = options.server.daemon(global)? {
+        let [key, revision] =
+            [&options.key, &options.revision].map(|text| text.as_deref().unwrap_or_default());
+        let path = znode_path(&options.znode)?;
+        return daemon.print_report(
+            "blame",
+            &[("path", path.as_str()), ("key", key), ("revision", revision)],
+            "",
+        );
+    }
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let path = znode_path(&options.znode)?;

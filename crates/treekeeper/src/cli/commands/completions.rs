@@ -2,9 +2,9 @@
 
 use clap::Args;
 use clap_complete::Shell;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::print_script;
 

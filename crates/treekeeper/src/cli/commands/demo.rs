@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use treekeeper_core::model::shell_word;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 #[cfg(feature = "serve")]
@@ -16,7 +17,6 @@ use crate::cli::demo::hosts::{Hosts, Sight};
 use crate::cli::demo::screen::Screen;
 use crate::cli::demo::stage::{Ended, Stage};
 use crate::cli::demo::story::{Act, Chapter, STORY, Show, TREE_FILE};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::interrupt::{Interrupted, Interrupts};
 use crate::cli::say;

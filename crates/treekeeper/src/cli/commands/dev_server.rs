@@ -15,11 +15,11 @@ use memkeeper::{Exposure, Server, ServerOptions};
 use serde::Serialize;
 use treekeeper_core::model::{DesiredTree, printable, quoted};
 use treekeeper_core::report::diagnostics;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::settings::Settings;
 use crate::app::validate::TreeFiles;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::stdout::print_bytes;

@@ -5,11 +5,11 @@
 use clap::Args;
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::report::Command;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::session::on_session;
 use crate::app::znode_path::znode_path;
 use crate::app::{Problem, status, sync};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::operate::{operate, syncer};
@@ -52,7 +52,7 @@ pub struct DiffArgs {
 /// Prints the drift and returns 0, or 2 with `--exit-code` if there is any.
 pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
     if let Some(daemon) = options.server.daemon(global)? {
-        let differs = daemon.print_plan("drift")?;
+        let differs = daemon.print_plan("drift", &[])?.differs();
         return Ok(match options.exit_code && differs {
             true => Exit::Differences,
             false => Exit::Done,

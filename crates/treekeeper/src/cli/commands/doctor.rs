@@ -2,12 +2,12 @@
 
 use clap::Args;
 use treekeeper_core::operation::{Failure, Timestamp};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::Problem;
 use crate::app::doctor::{Subject, repository, zookeeper};
-use crate::cli::exit::Exit;
 use crate::cli::fold;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

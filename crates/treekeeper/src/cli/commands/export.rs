@@ -13,6 +13,7 @@ use treekeeper_core::model::{Layout, RESERVED_ROOTS, ZnodePath, listed, printabl
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::counted;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::treefile::{Exported, LeftOut, PrintOptions, statements};
 
@@ -22,7 +23,6 @@ use crate::app::session::on_session;
 use crate::app::snapshot::{self, Taker};
 use crate::app::znode_path::znode_path;
 use crate::app::{Problem, export_files as files, export_secrets};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};

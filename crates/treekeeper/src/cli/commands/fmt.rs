@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use treekeeper_core::model::printable;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Line, counted, diagnostics};
 use treekeeper_core::treefile::{self, Diagnostic};
 
 use crate::app::Problem;
 use crate::app::format::{self, Judged, Verdict, judged};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};

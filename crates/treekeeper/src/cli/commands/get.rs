@@ -3,13 +3,13 @@
 use clap::Args;
 use serde::Serialize;
 use treekeeper_core::model::write_json;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 
 use crate::app::Problem;
 use crate::app::inspect::{data, properties};
 use crate::app::session::on_session;
 use crate::app::znode_path::absolute;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;

@@ -2,17 +2,20 @@
 
 use clap::{Args, Subcommand};
 use treekeeper_core::plan::json::{About, write_plan_with};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::plan::write_done;
 use treekeeper_core::report::reply::Reply;
 
 use crate::app::Problem;
 use crate::app::history::{changes, chosen, history};
 use crate::app::session::on_session;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
+use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_bytes, print_with};
 use crate::cli::{reply, say};
+
+const NO_HISTORY: &str = "Nothing was deployed yet, or by no release that keeps a history.";
 
 const EXAMPLES: &str = "Examples:
   treekeeper history                   the last deployments
@@ -23,11 +26,13 @@ const EXAMPLES: &str = "Examples:
 /// The last 100 deployments and the last 100 other operations are kept, in one numbering. With --json each also has the commit before it and a
 /// digest of the plan that would undo it.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(after_help = EXAMPLES)]
 pub struct HistoryArgs {
     /// The subcommand
     #[command(subcommand)]
     command: Option<HistoryCommand>,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// The commands of `history`.
@@ -49,9 +54,16 @@ struct ShowArgs {
 
 /// Prints the recorded deployments, or one of them.
 pub fn run(global: &Global, options: &HistoryArgs) -> Result<Exit, Problem> {
-    match &options.command {
-        Some(HistoryCommand::Show(options)) => show(global, options),
-        None => list(global),
+    match (&options.command, options.server.daemon(global)?) {
+        (Some(HistoryCommand::Show(options)), None) => show(global, options),
+        (Some(HistoryCommand::Show(options)), Some(_)) if options.full => {
+            Err(Problem::usage("--full cannot be used with --server"))
+        }
+        (Some(HistoryCommand::Show(options)), Some(daemon)) => {
+            daemon.print_report(&format!("history/{}", options.number), &[], "")
+        }
+        (None, None) => list(global),
+        (None, Some(daemon)) => daemon.print_report("history", &[], NO_HISTORY),
     }
 }
 
@@ -60,7 +72,7 @@ fn list(global: &Global) -> Result<Exit, Problem> {
     let report = block_on(on_session(&connection, async |session| history(session).await))?;
     match report.text() {
         _ if global.json => reply::print_ok(&report)?,
-        None => say::say("Nothing was deployed yet, or by no release that keeps a history."),
+        None => say::say(NO_HISTORY),
         Some(table) => print_bytes(table.as_bytes())?,
     }
     Ok(Exit::Done)
@@ -92,12 +104,7 @@ fn show(global: &Global, options: &ShowArgs) -> Result<Exit, Problem> {
     print_with(|mut out| {
         writeln!(out, "{}", chosen.deployment.title())?;
         write_done(&mut out, &plan, redaction.hashed(), options.full)?;
-        writeln!(out, "{}", chosen.deployment.sum())?;
-        chosen
-            .deployment
-            .backup_lines()
-            .iter()
-            .try_for_each(|line| writeln!(out, "{line}"))
+        write!(out, "{}", chosen.deployment.closing_lines())
     })?;
     Ok(Exit::Done)
 }

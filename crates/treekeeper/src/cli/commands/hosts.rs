@@ -2,19 +2,23 @@
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
-use treekeeper_core::model::printable;
+use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::Problem;
 use crate::app::actor::actor;
 use crate::app::hosts::{count_commits_behind, drain, hosts, remove};
+use crate::app::hosts::{drained, removed};
 use crate::app::session::{on_session, on_writing_session};
-use crate::cli::exit::Exit;
+use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
 use crate::cli::say;
+use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_folded, print_json};
 
 const EXAMPLES: &str = "Examples:
@@ -28,11 +32,13 @@ const EXAMPLES: &str = "Examples:
 /// Agents write below /treekeeper/roster when they start and when they deploy, so that a host that is down is missed.
 /// Whether a sync waits for it is up to `gate` in [hosts].
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(after_help = EXAMPLES)]
 pub struct HostsArgs {
     /// The subcommand
     #[command(subcommand)]
     command: Option<HostsCommand>,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// The commands of `hosts`.
@@ -52,6 +58,8 @@ struct DrainArgs {
     /// Put it back into service
     #[arg(long)]
     end: bool,
+    #[command(flatten)]
+    action: ActionArgs,
 }
 
 /// Options of `hosts remove`.
@@ -59,6 +67,8 @@ struct DrainArgs {
 struct RemoveArgs {
     /// The name of the host's znode
     host: String,
+    #[command(flatten)]
+    action: ActionArgs,
 }
 
 /// What was done to a host.
@@ -71,49 +81,60 @@ struct Done<'a> {
 
 /// Runs the subcommand, or lists the hosts.
 pub fn run(global: &Global, options: &HostsArgs) -> Result<Exit, Problem> {
-    let settings = global.settings()?;
-    let connection = settings.connection()?;
-    let (host, changed, said) = match &options.command {
-        None => {
-            let mut report = block_on(on_session(&connection, async |session| hosts(session).await))?;
-            if let Ok(repository) = settings.repository() {
-                count_commits_behind(&mut report, &repository);
-            }
-            match global.json {
-                true => print_ok(&report)?,
-                false => print_folded(&report.text(Timestamp::now()))?,
-            }
-            return Ok(Exit::Done);
-        }
-        Some(HostsCommand::Drain(DrainArgs { host, end })) => {
-            let by = (!end).then(actor);
-            let changed = block_on(on_writing_session(&connection, async |session| {
-                drain(session, host, by.as_deref()).await
-            }))?;
-            let said = match (end, changed) {
-                (false, true) => "is drained: with gate = \"seen\" or \"listed\" no sync waits for it",
-                (false, false) => "was drained already",
-                (true, true) => "is in service again",
-                (true, false) => "was in service already",
+    let connection = || global.settings()?.connection();
+    match &options.command {
+        None => list(global, &options.server),
+        Some(HostsCommand::Drain(DrainArgs { host, end, action })) => {
+            let what = What::Drain {
+                host: host.clone(),
+                end: *end,
             };
-            (host, changed, said)
+            action.run(global, &options.server, &what, || {
+                let by = (!end).then(actor);
+                let changed = block_on(on_writing_session(&connection()?, async |session| {
+                    drain(session, host, by.as_deref()).await
+                }))?;
+                report(global, Done { host, changed }, drained(host, *end, changed))
+            })
         }
-        Some(HostsCommand::Remove(RemoveArgs { host })) => {
-            block_on(on_writing_session(&connection, async |session| {
-                remove(session, host).await
-            }))?;
-            (host, true, "is forgotten")
-        }
-    };
-    if global.json {
-        print_json(&Reply::new(
-            OutcomeWord::Applied,
-            Vec::new(),
-            Done { host, changed },
-        ))?;
+        Some(HostsCommand::Remove(RemoveArgs { host, action })) => action.run(
+            global,
+            &options.server,
+            &What::RemoveHost { host: host.clone() },
+            || {
+                block_on(on_writing_session(&connection()?, async |session| {
+                    remove(session, host).await
+                }))?;
+                report(global, Done { host, changed: true }, removed(host))
+            },
+        ),
     }
-    if !global.quiet {
-        say::say(&format!("Host {} {said}.", printable(host)));
+}
+
+fn list(global: &Global, server: &ServerArgs) -> Result<Exit, Problem> {
+    if let Some(daemon) = server.daemon(global)? {
+        return daemon.print_report("hosts", &[], "");
+    }
+    let settings = global.settings()?;
+    let mut report = block_on(on_session(&settings.connection()?, async |session| {
+        hosts(session).await
+    }))?;
+    if let Ok(repository) = settings.repository() {
+        count_commits_behind(&mut report, &repository);
+    }
+    match global.json {
+        true => print_ok(&report)?,
+        false => print_folded(&report.text(Timestamp::now()))?,
     }
     Ok(Exit::Done)
+}
+
+fn report(global: &Global, done: Done<'_>, sentence: String) -> Result<Conclusion, Problem> {
+    if global.json {
+        print_json(&Reply::new(OutcomeWord::Applied, Vec::new(), done))?;
+    }
+    if !global.quiet {
+        say::say(&sentence);
+    }
+    Ok(Conclusion::done(sentence))
 }

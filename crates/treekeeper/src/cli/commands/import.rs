@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use clap::Args;
 use treekeeper_core::report::Command;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::edit::{ImportRequest, graft, import, import_place};
 use crate::app::source_file::{rules_for, source_file};
 use crate::cli::edit::print_edit;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::operate::{operate, syncer};

@@ -1,11 +1,11 @@
 //! `ln`: sets a symbolic link.
 
 use clap::Args;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::edit::link;
 use crate::cli::edit::change;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 

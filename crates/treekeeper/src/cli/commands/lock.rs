@@ -3,12 +3,14 @@
 
 use clap::{Args, Subcommand};
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::Problem;
 use crate::app::lock::{CandidateName, break_candidate, show};
 use crate::app::session::{on_session, on_writing_session};
-use crate::cli::exit::Exit;
+use crate::cli::action::{Ended, Reason};
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
@@ -45,13 +47,20 @@ enum LockCommand {
 struct BreakArgs {
     /// The node as `lock show` prints it: its path, or only its name
     node: String,
+    #[command(flatten)]
+    why: Reason,
 }
 
 /// Runs the subcommand.
 pub fn run(global: &Global, options: &LockArgs) -> Result<Exit, Problem> {
     match &options.command {
         LockCommand::Show => show_all(global),
-        LockCommand::Break(options) => break_one(global, options),
+        LockCommand::Break(options) => {
+            let request = format!("lock break of {}", options.node);
+            options.why.recording(global, ("lock-break", &request), || {
+                break_one(global, options).map(Ended::Recorded)
+            })
+        }
     }
 }
 
@@ -70,7 +79,7 @@ fn show_all(global: &Global) -> Result<Exit, Problem> {
 }
 
 /// Removes one candidate and explains what that means for its client.
-fn break_one(global: &Global, options: &BreakArgs) -> Result<Exit, Problem> {
+fn break_one(global: &Global, options: &BreakArgs) -> Result<Conclusion, Problem> {
     let connection = global.settings()?.connection()?;
     let named = CandidateName::parse(&options.node)?;
     let report = block_on(on_writing_session(&connection, async |session| {
@@ -82,5 +91,5 @@ fn break_one(global: &Global, options: &BreakArgs) -> Result<Exit, Problem> {
     if !global.quiet {
         report.lines().iter().for_each(|line| say::say(line));
     }
-    Ok(Exit::Done)
+    Ok(Conclusion::done(report.lines().join(" ")))
 }

@@ -8,9 +8,9 @@ use clap_mangen::Man;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::counted;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};
 use crate::cli::stdout::cannot_print;

@@ -6,6 +6,7 @@ pub mod activity;
 #[cfg(feature = "agent")]
 pub mod agent;
 pub mod apply;
+pub mod audit;
 pub mod blame;
 pub mod capture;
 pub mod completions;
@@ -85,6 +86,7 @@ commands! {
     Serve(serve::ServeArgs),
     Hosts(hosts::HostsArgs),
     Activity(activity::ActivityArgs),
+    Audit(audit::AuditArgs),
     Token(token::TokenArgs),
     #[cfg(feature = "agent")]
     Agent(agent::AgentArgs),

@@ -7,11 +7,11 @@ use clap::Args;
 use serde::Serialize;
 use treekeeper_core::convergence::monitor::{self, Finding, Level, Patience, Status};
 use treekeeper_core::operation::{Depth, Timestamp};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::session::on_session;
 use crate::app::{Problem, duration};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::original::OriginalArgs;
 use crate::cli::runtime::block_on;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use clap::Args;
 use treekeeper_core::report::diagnostics;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Nothing, Reply};
 use treekeeper_core::treefile;
 
 use crate::app::Problem;
 use crate::app::source_file::{rules_for, source_file};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};

@@ -3,15 +3,16 @@
 use clap::Args;
 use treekeeper_core::intervention::Command;
 use treekeeper_core::model::order::Hold;
+use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::pause::until;
 use crate::app::problem::Problem;
 use crate::app::znode_path::znode_path;
-use crate::cli::exit::Exit;
+use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
-use crate::cli::pauses::set_pause;
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "\
@@ -38,16 +39,15 @@ pub struct PauseArgs {
     /// When the pause ends: a time such as 2026-01-02T18:00Z, or a duration such as 2h
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The reason, which `status` shows
-    #[arg(long, value_name = "TEXT", requires = "until")]
-    reason: Option<String>,
+    #[command(flatten)]
+    action: ActionArgs,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 /// Holds the hosts, or what daemons do.
 pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
-    let daemon = options.server.daemon(global)?;
+    let (action, server) = (&options.action, &options.server);
     let now = Timestamp::now();
     let until = options
         .until
@@ -55,10 +55,11 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         .map(|text| until(text, now))
         .transpose()?;
     let hold = match (until, &options.heal, options.sync) {
-        (None, _, _) => match &daemon {
-            Some(_) => Hold::Hosts,
-            None => return intervene(global, Command::Pause),
-        },
+        (None, _, _) => {
+            return action.run(global, server, &What::Pause(Hold::Hosts), || {
+                intervene(global, Command::Pause)
+            });
+        }
         (Some(until), Some(path), _) => Hold::Heal {
             path: path.as_deref().map(znode_path).transpose()?,
             until,
@@ -69,5 +70,5 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
                 .with_hint("add --sync or --heal; the hosts are held until the next sync"));
         }
     };
-    set_pause(global, daemon, hold, options.reason.clone())
+    action.pause(global, server, hold)
 }

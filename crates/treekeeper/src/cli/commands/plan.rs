@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use treekeeper_core::model::{Grants, printable};
 use treekeeper_core::operation::{Mode, Outcome, Receipt, Timestamp};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_core::report::{Command, ending as endings, summary};
 
@@ -12,7 +13,6 @@ use crate::app::plan_file::{self, Shape};
 use crate::app::request::SyncRequest;
 use crate::app::settings::Settings;
 use crate::app::{Problem, snapshot, sync};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
@@ -74,7 +74,7 @@ pub struct PlanArgs {
 /// With `--check`, returns what a sync would return.
 pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     if let Some(daemon) = options.server.daemon(global)? {
-        let differs = daemon.print_plan("plan")?;
+        let differs = daemon.print_plan("plan", &[])?.differs();
         return Ok(match options.exit_code && differs {
             true => Exit::Differences,
             false => Exit::Done,

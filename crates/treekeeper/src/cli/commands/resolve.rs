@@ -3,12 +3,12 @@
 use clap::Args;
 use serde::Serialize;
 use treekeeper_core::model::printable;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::inspect::resolve;
 use crate::app::session::on_session;
 use crate::app::znode_path::absolute;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;

@@ -1,22 +1,27 @@
 //! `restore`: puts back what an operation overwrote.
 
 use clap::Args;
-use treekeeper_core::model::utc;
-use treekeeper_core::operation::{Event, Outcome};
+use treekeeper_core::model::ZnodePath;
+use treekeeper_core::model::order::What;
+use treekeeper_core::operation::Event;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::remedies::Command;
 
 use crate::app::problem::Problem;
+use crate::app::restore::{conclusion, pause_line};
 use crate::app::restore::{is_untouched, originals, pause_healing, restore, resume_healing};
 use crate::app::session::{on_session, on_writing_session};
 use crate::app::znode_path::znode_path;
+use crate::cli::action::ActionArgs;
 use crate::cli::edit::print_edit;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{View, print_changes};
 use crate::cli::runtime::block_on;
 use crate::cli::say;
+use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -43,20 +48,46 @@ pub struct RestoreArgs {
     dry_run: bool,
     #[command(flatten)]
     lock_wait: LockWait,
+    #[command(flatten)]
+    action: ActionArgs,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// Restores a backup, or a part of it.
 pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
-    let settings = global.settings()?;
-    let (connection, number) = (settings.connection()?, options.number);
-    let paths = options
+    let paths: Vec<ZnodePath> = options
         .paths
         .iter()
         .map(|path| znode_path(path))
-        .collect::<Result<Vec<_>, _>>()?;
+        .collect::<Result<_, _>>()?;
+    let here = || restore_here(global, options, &paths);
+    if !options.dry_run {
+        let what = What::Restore {
+            number: options.number,
+            paths: paths.clone(),
+            lock_wait_ms: options.lock_wait.milliseconds(),
+        };
+        return options.action.run(global, &options.server, &what, here);
+    }
+    let Some(daemon) = options.server.daemon(global)? else {
+        return Ok(here()?.exit);
+    };
+    let number = options.number.to_string();
+    let parameters: Vec<_> = paths
+        .iter()
+        .map(|path| ("path", path.as_str()))
+        .chain([("restore", &number[..])])
+        .collect();
+    Ok(daemon.print_plan("plan", &parameters)?.exit())
+}
+
+fn restore_here(global: &Global, options: &RestoreArgs, paths: &[ZnodePath]) -> Result<Conclusion, Problem> {
+    let settings = global.settings()?;
+    let (connection, number) = (settings.connection()?, options.number);
     let syncer = syncer(&settings, connection.clone(), options.lock_wait)?;
     let saved = block_on(on_session(&connection, async |session| {
-        originals(session, number, &paths).await
+        originals(session, number, paths).await
     }))?;
     let pause = match options.dry_run {
         true => None,
@@ -82,7 +113,8 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
     if options.dry_run && !global.json && receipt.plan.is_some() {
         View::plain(false, Command::Edit).print(&receipt, &redaction)?;
     }
-    let exit = print_edit(global, &settings, &receipt)?;
+    print_edit(global, &settings, &receipt)?;
+    let ended = conclusion(&receipt, settings.secret_names(), pause.as_ref());
     match pause {
         Some(pause) if is_untouched(&receipt) => {
             let resumed =
@@ -91,13 +123,8 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
                 say::warning(&format!("healing stays paused for an hour: {problem}"));
             }
         }
-        Some(pause) if matches!(receipt.outcome, Outcome::Applied) && !global.quiet => {
-            let until = utc(pause.hold.until().unwrap_or(pause.at));
-            say::say(&format!(
-                "Healing of the restored znodes is paused until {until}."
-            ));
-        }
+        Some(pause) if !global.quiet => pause_line(&receipt, &pause).iter().for_each(say::line),
         _ => {}
     }
-    printed.map(|()| exit)
+    printed.map(|()| ended)
 }

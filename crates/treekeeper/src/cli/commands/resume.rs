@@ -1,15 +1,15 @@
 //! `resume`: ends a stop or a pause.
 
 use crate::app::znode_path::znode_path;
-use crate::cli::pauses::set_pause;
+use crate::cli::action::ActionArgs;
 use clap::Args;
 use treekeeper_core::intervention::Command;
 use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
 use crate::cli::server::ServerArgs;
@@ -29,6 +29,8 @@ pub struct ResumeArgs {
     #[arg(long, value_name = "PATH", num_args = 0..=1, conflicts_with = "version")]
     heal: Option<Option<String>>,
     #[command(flatten)]
+    action: ActionArgs,
+    #[command(flatten)]
     server: ServerArgs,
 }
 
@@ -44,23 +46,14 @@ pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
         None => options.sync.then_some(Hold::Sync { until }),
     };
     if let Some(hold) = ended {
-        return set_pause(global, options.server.daemon(global)?, hold, None);
+        return options.action.pause(global, &options.server, hold);
     }
-    let version = options.version.clone();
-    if let Some(daemon) = options.server.daemon(global)? {
-        return daemon.order(
-            &What::Resume {
-                version,
-                force: options.force,
-            },
-            None,
-        );
-    }
-    intervene(
-        global,
-        Command::Resume {
-            version,
-            force: options.force,
-        },
-    )
+    let (version, force) = (options.version.clone(), options.force);
+    let what = What::Resume {
+        version: version.clone(),
+        force,
+    };
+    options.action.run(global, &options.server, &what, || {
+        intervene(global, Command::Resume { version, force })
+    })
 }

@@ -1,21 +1,25 @@
 //! `rollback`: goes back to an earlier commit and pins the cluster there.
 
 use clap::Args;
-use treekeeper_core::model::{Grants, Intent};
-use treekeeper_core::operation::{Event, Mode, Outcome, Receipt};
+use treekeeper_core::model::Intent;
+use treekeeper_core::model::order::{Overrides, What};
+use treekeeper_core::operation::{Event, Mode};
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, ending as endings, summary};
 
 use crate::app::request::SyncRequest;
 use crate::app::rollback::{Target, deployed_before};
 use crate::app::session::on_session;
 use crate::app::{Problem, sync};
-use crate::cli::exit::Exit;
+use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{View, print_changes};
 use crate::cli::runtime::block_on;
+use crate::cli::server::ServerArgs;
 use crate::cli::{ending, say};
 
 const EXAMPLES: &str = "\
@@ -53,10 +57,37 @@ pub struct RollbackArgs {
     /// Delete top-level znodes that later commits defined and this one doesn't
     #[arg(long)]
     prune_roots: bool,
+    #[command(flatten)]
+    action: ActionArgs,
+    #[command(flatten)]
+    server: ServerArgs,
 }
 
 /// Goes back to a commit and pins the cluster there.
 pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
+    let overrides = Overrides {
+        force: options.force,
+        prune_roots: options.prune_roots,
+        allow_delete: options.allow_delete,
+        on_drift: options.on_drift.asked(),
+        lock_wait_ms: options.lock_wait.milliseconds(),
+        ..Overrides::default()
+    };
+    let here = || roll_back(global, options, &overrides);
+    if !options.dry_run {
+        let what = What::rollback(options.target.clone(), None, overrides.clone());
+        return options.action.run(global, &options.server, &what, here);
+    }
+    match options.server.daemon(global)? {
+        Some(_) if overrides.overrides_anything() => Err(Problem::usage(
+            "with --server, --dry-run shows the plan without overrides: leave them out",
+        )),
+        Some(daemon) => Ok(daemon.print_plan("plan", &[("back_to", &options.target)])?.exit()),
+        None => Ok(here()?.exit),
+    }
+}
+
+fn roll_back(global: &Global, options: &RollbackArgs, overrides: &Overrides) -> Result<Conclusion, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let revision = match Target::parse(&options.target) {
@@ -72,18 +103,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     let mode = if options.dry_run { Mode::Plan } else { Mode::Apply };
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
-    let request = SyncRequest {
-        intent: Intent::Rollback,
-        grants: Grants {
-            force: options.force,
-            prune_roots: options.prune_roots,
-            allow_delete: options.allow_delete,
-            ..Grants::default()
-        },
-        revision: Some(revision),
-        on_drift: options.on_drift.asked(),
-        ..SyncRequest::default()
-    };
+    let request = SyncRequest::new(Intent::Rollback, Some(revision), overrides)?;
     let redaction = settings.redaction();
     let mut print_event = say::event_printer(global.quiet);
     let mut error = None;
@@ -99,28 +119,25 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     if global.json || (options.dry_run && receipt.plan.is_some()) {
         View::plain(global.json, Command::Rollback).print(&receipt, &redaction)?;
     }
-    let exit = ending::report(&receipt, settings.secret_names(), Command::Rollback);
+    ending::report(&receipt, settings.secret_names(), Command::Rollback);
+    let ended = Conclusion::of_receipt(
+        &receipt,
+        settings.secret_names(),
+        Command::Rollback,
+        "Rolled back",
+    );
     if !global.quiet {
         say::lines(&summary::lines(&receipt, "Rolled back"));
-        print_pin(&receipt);
+        say::lines(&summary::pin(&receipt));
     }
     if options.dry_run && !receipt.blockers.is_empty() {
         say::lines(&endings::would_be_refused(&receipt.blockers, Command::Rollback));
-        return Ok(Exit::of_refusal(&receipt.blockers));
+        return Ok(Conclusion::new(Exit::of_refusal(&receipt.blockers), Vec::new()));
     }
     if receipt.outcome.is_success() {
         // The rollback is done and reported, but failing to print its plan is still an error.
         error.map_or(Ok(()), Err)?;
         ending::print_late_signal();
     }
-    Ok(exit)
-}
-
-fn print_pin(receipt: &Receipt) {
-    if let (Outcome::Applied | Outcome::InSync, Some(revision)) = (&receipt.outcome, &receipt.revision) {
-        say::say(&format!(
-            "The cluster is pinned at {revision:.12}: a plain sync is refused."
-        ));
-        say::hint("`treekeeper unpin` lets the next sync deploy the newest commit");
-    }
+    Ok(ended)
 }

@@ -12,12 +12,12 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
 use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::config::{DriftKey, MetricsKey, ServeKeys, ServeTlsKeys, SyncKey};
 use crate::app::serve::ServeSettings;
 use crate::cli::daemon_log::DaemonLog;
-use crate::cli::exit::Exit;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
@@ -288,7 +288,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
             None => "http",
         };
         let url = format!("{scheme}://{address}");
-        say::say(&format!("treekeeper serves {url}"));
+        say::begin_daemon_log(&format!("treekeeper serves {url}"));
         if global.json {
             reply::print_ok(Ready { url })?;
         }

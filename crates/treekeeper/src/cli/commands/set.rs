@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
 use crate::app::edit::{settable, setting};
@@ -13,7 +14,6 @@ use crate::app::inspect::resolve;
 use crate::app::session::on_session;
 use crate::app::znode_path::absolute;
 use crate::cli::edit::{change, replace};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::runtime::block_on;

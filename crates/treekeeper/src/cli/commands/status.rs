@@ -3,11 +3,11 @@
 use clap::Args;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::drift::Drift;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::status::StatusReport;
 
 use crate::app::session::on_session;
 use crate::app::{Problem, status};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::operate::{operate, syncer};

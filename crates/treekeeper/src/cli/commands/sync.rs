@@ -1,15 +1,17 @@
 //! `sync`: makes the live tree match the newest commit.
 
 use clap::Args;
+use treekeeper_core::model::Intent;
+use treekeeper_core::model::order::Overrides;
 use treekeeper_core::model::order::What;
-use treekeeper_core::model::{Grants, Intent, OnDrift};
+use treekeeper_core::operation::Receipt;
 use treekeeper_core::operation::{Mode, Outcome};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, summary};
 
 use crate::app::request::SyncRequest;
-use crate::app::znode_path::managed_root;
 use crate::app::{Problem, sync};
-use crate::cli::exit::Exit;
+use crate::cli::action::{ActionArgs, Ended};
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
@@ -20,8 +22,9 @@ use crate::cli::{ending, say};
 use crate::zk::SessionOptions;
 
 /// Deploy the newest commit: make the live tree equal to its files, then set the version of /hosts
+///
+/// With --server the leading daemon runs it, and --revision and every override need the role admin.
 #[derive(Debug, Args)]
-#[command(mut_arg("on_drift", |it| it.conflicts_with("server")))]
 pub struct SyncArgs {
     /// Show the plan and change nothing
     #[arg(short, long, conflicts_with = "server")]
@@ -39,47 +42,70 @@ pub struct SyncArgs {
     #[arg(short, long)]
     force: bool,
     /// Repair drift: also plan when the version is equal already
-    #[arg(long, conflicts_with = "server")]
+    #[arg(long)]
     repair: bool,
-    /// Overwrite drift without backing it up; with --server, for admins only
+    /// Overwrite drift without backing it up
     #[arg(long)]
     no_backup: bool,
     /// Sync this commit, tag or branch instead of the branch's tip
-    #[arg(long, value_name = "REV", conflicts_with = "server")]
+    #[arg(long, value_name = "REV")]
     revision: Option<String>,
     #[command(flatten)]
     on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
     /// Allow the plan to delete up to N znodes, and to remove as many properties, this once
-    #[arg(long, value_name = "N", conflicts_with = "server")]
+    #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
     /// Let the first sync of this top-level znode delete what no tree file names; repeatable
-    #[arg(long, value_name = "/ROOT", conflicts_with = "server")]
+    #[arg(long, value_name = "/ROOT")]
     take_over: Vec<String>,
     /// Allow a commit that does not descend from the deployed one, this once
-    #[arg(long, conflicts_with = "server")]
+    #[arg(long)]
     allow_rewind: bool,
     /// Take over a tree that was managed with another repository, --path, --overlay or lock style
-    #[arg(long, conflicts_with = "server")]
+    #[arg(long)]
     adopt: bool,
     /// Delete top-level znodes that earlier commits defined and this one doesn't
-    #[arg(long, conflicts_with = "server")]
+    #[arg(long)]
     prune_roots: bool,
     /// Show secrets in the plan of a dry run (on a terminal only)
     #[arg(long, hide = true)]
     show_secrets: bool,
+    #[command(flatten)]
+    action: ActionArgs,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 /// Runs a sync and returns its exit code.
 pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
-    if let Some(daemon) = options.server.daemon(global)? {
-        let (force, no_backup) = (options.force, options.no_backup);
-        return daemon.order(&What::Sync { force, no_backup }, None);
+    let overrides = overrides(options);
+    let request = SyncRequest {
+        check: options.check,
+        ..SyncRequest::new(Intent::Deploy, options.revision.clone(), &overrides)?
+    };
+    let is_override = overrides.lifts_a_check() || options.revision.is_some();
+    let what = What::sync(options.revision.clone(), None, overrides);
+    if let Some(exit) = options.action.remotely(global, &options.server, &what)? {
+        return Ok(exit);
     }
-    let request = request(options)?;
+    // Syncs from cron, and those with nothing to do, would push everything else out of the audit log.
+    let why = &options.action.why;
+    if options.dry_run || !(is_override || why.reason.is_some()) {
+        return Ok(sync_here(global, options, &request)?.0);
+    }
+    why.recording(global, (what.name(), &what.to_string()), || {
+        let (_, receipt) = sync_here(global, options, &request)?;
+        Ok(Ended::of_sync(
+            &receipt,
+            global.settings()?.secret_names(),
+            Command::Sync,
+        ))
+    })
+}
+
+fn sync_here(global: &Global, options: &SyncArgs, request: &SyncRequest) -> Result<(Exit, Receipt), Problem> {
     let settings = global.settings()?;
     let connection = SessionOptions {
         insists_on_hosts: options.adopt,
@@ -94,7 +120,7 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
     let mut print_event = say::event_printer(global.quiet);
-    let job = sync::sync(&syncer, &repository, &request, mode);
+    let job = sync::sync(&syncer, &repository, request, mode);
     let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
     if !view.is_text() || (options.dry_run && receipt.plan.is_some()) {
         view.print(&receipt, &settings.redaction())?;
@@ -109,42 +135,25 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     }
     let refused = ending::print_check(&receipt, !view.is_text(), Command::Sync)?;
     if !receipt.outcome.is_success() {
-        return Ok(exit);
+        return Ok((exit, receipt));
     }
-    Ok(refused.unwrap_or_else(|| {
+    if refused.is_none() {
         ending::print_late_signal();
-        exit
-    }))
+    }
+    Ok((refused.unwrap_or(exit), receipt))
 }
 
-fn request(options: &SyncArgs) -> Result<SyncRequest, Problem> {
-    let on_drift = options.on_drift.asked();
-    if options.repair && on_drift.is_some_and(|asked| asked != OnDrift::Overwrite) {
-        return Err(Problem::usage(
-            "--repair overwrites drift, so --on-drift can only be `overwrite`",
-        ));
-    }
-    Ok(SyncRequest {
-        intent: match options.repair {
-            true => Intent::Repair,
-            false => Intent::Deploy,
-        },
-        grants: Grants {
-            force: options.force,
-            adopt: options.adopt,
-            rewind: options.allow_rewind,
-            prune_roots: options.prune_roots,
-            allow_delete: options.allow_delete,
-        },
-        take_over: options
-            .take_over
-            .iter()
-            .map(|root| managed_root(root))
-            .collect::<Result<_, _>>()?,
-        revision: options.revision.clone(),
-        check: options.check,
-        on_drift,
-        held: Vec::new(),
+fn overrides(options: &SyncArgs) -> Overrides {
+    Overrides {
+        force: options.force,
         no_backup: options.no_backup,
-    })
+        allow_delete: options.allow_delete,
+        take_over: options.take_over.clone(),
+        allow_rewind: options.allow_rewind,
+        adopt: options.adopt,
+        prune_roots: options.prune_roots,
+        repair: options.repair,
+        on_drift: options.on_drift.asked(),
+        lock_wait_ms: options.lock_wait.milliseconds(),
+    }
 }

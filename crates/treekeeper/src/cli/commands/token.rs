@@ -2,9 +2,9 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 use treekeeper_core::access::{Holder, Role};
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::{Problem, tokens};
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::say;

@@ -5,6 +5,7 @@ use serde::Serialize;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::report::counted;
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::treefile::PrintOptions;
 
@@ -12,7 +13,6 @@ use crate::app::Problem;
 use crate::app::inspect::Subtree;
 use crate::app::session::on_session;
 use crate::app::znode_path::live_path;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;

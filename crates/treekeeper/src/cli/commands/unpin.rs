@@ -2,17 +2,27 @@
 
 use clap::Args;
 use treekeeper_core::intervention::Command;
+use treekeeper_core::model::order::What;
+use treekeeper_core::report::exit::Exit;
 
 use crate::app::Problem;
-use crate::cli::exit::Exit;
+use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
+use crate::cli::server::ServerArgs;
 
 /// Lift a pin: the next sync deploys the newest commit again
 #[derive(Debug, Args)]
-pub struct UnpinArgs {}
+pub struct UnpinArgs {
+    #[command(flatten)]
+    action: ActionArgs,
+    #[command(flatten)]
+    server: ServerArgs,
+}
 
 /// Ends a pin, so that the next sync goes to the newest commit.
-pub fn run(global: &Global, _: &UnpinArgs) -> Result<Exit, Problem> {
-    intervene(global, Command::Unpin)
+pub fn run(global: &Global, options: &UnpinArgs) -> Result<Exit, Problem> {
+    options.action.run(global, &options.server, &What::Unpin, || {
+        intervene(global, Command::Unpin)
+    })
 }

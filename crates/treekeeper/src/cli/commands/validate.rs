@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{diagnostics, sarif};
 use treekeeper_core::treefile::Label;
 
 use crate::app::Problem;
 use crate::app::validate::TreeFiles;
-use crate::cli::exit::Exit;
 use crate::cli::global::Global;
 use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};

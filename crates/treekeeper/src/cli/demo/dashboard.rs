@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use treekeeper_core::model::cluster::{Enrolment, HOSTS_PATH};
 use treekeeper_core::model::{Text, Value, ZnodePath};
+use treekeeper_core::report::exit::Exit;
 
 use super::stage::{COMMIT_TIME, Stage};
 use crate::app::Problem;
 use crate::app::session::on_session;
-use crate::cli::exit::Exit;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::zk;
 

@@ -3,7 +3,6 @@
 //! What is shown is exactly what runs. How it is run and displayed is decided elsewhere.
 
 use super::hosts::Sight;
-use crate::cli::exit::Exit;
 
 /// The tree file of the story.
 pub const TREE_FILE: &str = "shop.zk";
@@ -64,6 +63,7 @@ pub enum Show {
 use Act::{Edit, Hear, Run, See, Serve, Slow, Start};
 use Show::{All, First, Last};
 use Sight::{Canary, Converged, Stopped};
+use treekeeper_core::report::exit::Exit;
 
 /// The whole story, in order.
 pub const STORY: &[Chapter] = &[

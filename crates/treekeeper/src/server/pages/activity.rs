@@ -1,6 +1,7 @@
-//! What the daemon did and heard, newest first.
+//! The audit log, and what this replica did and heard; newest first.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
@@ -8,15 +9,21 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::ActionState;
 
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
+use crate::controller::{Answer, Question};
 use crate::server::Site;
 use crate::server::form::address;
 use crate::server::gate::Caller;
 
 /// Activities on one page.
 const ROWS_MAX: usize = 100;
+/// How long the page waits for the audit log: the rest of it also works without ZooKeeper.
+const AUDIT_READ_MAX: Duration = Duration::from_secs(3);
 
 /// Which activities are shown.
 #[derive(Default, Deserialize)]
@@ -25,6 +32,8 @@ pub(crate) struct Asked {
     kind: String,
     /// Only those before the one with this id.
     before: Option<u64>,
+    /// How many entries of the audit log come before.
+    from: usize,
 }
 
 /// The page at `/activity`.
@@ -39,6 +48,17 @@ struct ActivityPage {
     rows: Vec<Row>,
     /// Where older ones are.
     older: String,
+    audit: Audit,
+}
+
+/// A page of the audit log.
+#[derive(Default)]
+struct Audit {
+    rows: Vec<Row>,
+    /// Why it, or some of it, cannot be read.
+    fault: String,
+    /// Older entries, and where they are.
+    more: Option<(usize, String)>,
 }
 
 /// An activity as a line.
@@ -65,6 +85,70 @@ impl Row {
             by: activity.by.clone().unwrap_or_default(),
         }
     }
+
+    fn of_action(entry: &AuditEntry) -> Row {
+        Row {
+            at: entry.at.clone(),
+            tone: match entry.state {
+                ActionState::Succeeded => GOOD,
+                ActionState::Pending => WAIT,
+                ActionState::Refused | ActionState::Failed | ActionState::Unknown => BAD,
+            },
+            word: entry.state.as_str(),
+            text: entry.sentence(),
+            by: format!("{}, action {}", entry.by, entry.id),
+        }
+    }
+
+    /// Returns the rows of an action and of its warnings and hints.
+    pub(super) fn of_outcome(entry: &AuditEntry) -> Vec<Row> {
+        let advice = entry.lines().into_iter().filter_map(|line| match line {
+            Line::Warning(text) => Some((WAIT, "warning", text)),
+            Line::Hint(text) => Some((PLAIN, "hint", text)),
+            Line::Problem { word, text, .. } if text != entry.result => Some((BAD, word.as_str(), text)),
+            _ => None,
+        });
+        let row = |(tone, word, text)| Row {
+            at: entry.at.clone(),
+            tone,
+            word,
+            text,
+            by: String::new(),
+        };
+        [Row::of_action(entry)]
+            .into_iter()
+            .chain(advice.map(row))
+            .collect()
+    }
+}
+
+async fn audit(site: &Site, from: usize) -> Audit {
+    let failed = |why: &str| Audit {
+        fault: format!("The audit log cannot be read: {why}."),
+        ..Audit::default()
+    };
+    let reader = site.reader();
+    let answer = match tokio::time::timeout(AUDIT_READ_MAX, reader.read(Question::Audit)).await {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(problem)) => return failed(problem.message()),
+        Err(_) => return failed("ZooKeeper does not answer"),
+    };
+    let Answer::Audit(log) = &*answer else {
+        unreachable!("the log answers a question about it");
+    };
+    let next = from.saturating_add(ROWS_MAX);
+    let left_out = log.entries.len().saturating_sub(next);
+    Audit {
+        rows: log
+            .entries
+            .iter()
+            .skip(from)
+            .take(ROWS_MAX)
+            .map(Row::of_action)
+            .collect(),
+        fault: log.fault().unwrap_or_default(),
+        more: (left_out > 0).then(|| (left_out, address("/activity", &[("from", &next.to_string())]))),
+    }
 }
 
 /// Returns the page of the activities.
@@ -73,6 +157,7 @@ pub(crate) async fn activity(
     Extension(caller): Extension<Caller>,
     Query(asked): Query<Asked>,
 ) -> Response {
+    let audit = audit(&site, asked.from).await;
     let mut activities = site.handle.activity().activities;
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
@@ -104,6 +189,7 @@ pub(crate) async fn activity(
             is_all: asked.kind.is_empty(),
             rows: shown.into_iter().map(Row::new).collect(),
             older: older.unwrap_or_default(),
+            audit,
         },
     )
 }

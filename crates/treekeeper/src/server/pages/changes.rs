@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::plan::display::{Colour, change_lines, rest_lines};
-use treekeeper_core::plan::{Change, DisplayOptions, Origin, Plan};
+use treekeeper_core::plan::Origin;
+use treekeeper_core::plan::display::Colour;
+use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 
 use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
 use crate::app::places::Places;
@@ -81,35 +82,32 @@ impl Part<'_> {
     }
 }
 
-type Placed<'a> = (usize, &'a Change);
-
 impl Changes {
     /// Returns the changes of a part of a plan.
-    pub(super) fn of(plan: &Plan, options: &DisplayOptions<'_>, part: Part<'_>) -> Changes {
-        let mut roots: BTreeMap<&str, Vec<Placed<'_>>> = BTreeMap::new();
-        for placed in plan.for_reading() {
-            let name = placed.1.path().names().next().unwrap_or_default();
+    pub(super) fn of(plan: &MaskedPlan, part: Part<'_>) -> Changes {
+        let mut roots: BTreeMap<&str, Vec<ListedChange<'_>>> = BTreeMap::new();
+        for placed in plan.changes() {
+            let name = placed.path.names().next().unwrap_or_default();
             roots.entry(name).or_default().push(placed);
         }
         let mut roots: Vec<_> = roots.into_iter().collect();
-        let deletes = |changes: &[Placed<'_>]| changes.iter().any(|(_, change)| is_delete(change));
+        let deletes = |changes: &[ListedChange<'_>]| changes.iter().any(|change| is_delete(change));
         roots.sort_by_key(|(_, changes)| !deletes(changes));
-        let rest = rest_lines(plan, options).into_iter().map(Line::new).collect();
+        let rest = plan.rest_lines().into_iter().map(Line::new).collect();
         if !part.root.is_empty() {
             roots.retain(|(name, _)| *name == part.root);
-            let root = |(name, changes)| Root::new(name, changes, (part.from, ROWS_MAX, true), options, part);
+            let root = |(name, changes)| Root::new(name, changes, (part.from, ROWS_MAX, true), plan, part);
             return Changes {
                 roots: roots.into_iter().map(root).collect(),
                 rest,
                 more: None,
             };
         }
-        let count = plan.changes.len();
+        let count = plan.count();
         let shown_max = if count <= ROWS_MAX { ROWS_MAX } else { 0 };
         let left_out = roots.len().saturating_sub(part.from + ROWS_MAX);
         let more = (left_out > 0).then(|| (left_out, part.address("", part.from + ROWS_MAX)));
-        let root =
-            |(name, changes)| Root::new(name, changes, (0, shown_max, count <= OPEN_MAX), options, part);
+        let root = |(name, changes)| Root::new(name, changes, (0, shown_max, count <= OPEN_MAX), plan, part);
         let shown = roots.into_iter().skip(part.from).take(ROWS_MAX);
         Changes {
             roots: shown.map(root).collect(),
@@ -135,25 +133,20 @@ impl Changes {
     }
 }
 
-fn is_delete(change: &Change) -> bool {
-    matches!(change, Change::Delete { .. })
+fn is_delete(change: &ListedChange<'_>) -> bool {
+    change.action == "delete"
 }
 
 impl Root {
     fn new(
         name: &str,
-        mut changes: Vec<Placed<'_>>,
+        mut changes: Vec<ListedChange<'_>>,
         (from, shown_max, is_open): (usize, usize, bool),
-        options: &DisplayOptions<'_>,
+        plan: &MaskedPlan,
         part: Part<'_>,
     ) -> Root {
-        changes.sort_by_key(|(_, change)| !is_delete(change));
-        let count = |action: &str| {
-            changes
-                .iter()
-                .filter(|(_, change)| change.action() == action)
-                .count()
-        };
+        changes.sort_by_key(|change| !is_delete(change));
+        let count = |action: &str| changes.iter().filter(|change| change.action == action).count();
         let left_out = changes.len().saturating_sub(from + shown_max);
         let shown = changes.iter().skip(from).take(shown_max);
         Root {
@@ -162,23 +155,23 @@ impl Root {
             changed: count("change"),
             deleted: count("delete"),
             is_open,
-            changes: shown.map(|placed| ChangeView::new(*placed, options)).collect(),
+            changes: shown.map(|placed| ChangeView::new(placed, plan)).collect(),
             more: (left_out > 0).then(|| (left_out, part.address(name, from + shown_max))),
         }
     }
 }
 
 impl ChangeView {
-    fn new((place, change): Placed<'_>, options: &DisplayOptions<'_>) -> ChangeView {
-        let mut lines = change_lines(place, change, options).into_iter();
-        let path = printable(change.path().as_str()).into_owned();
+    fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
+        let mut lines = plan.lines_of(change).into_iter();
+        let path = printable(change.path.as_str()).into_owned();
         let (_, first) = lines.next().unwrap_or((Colour::None, String::new()));
-        let (tone, word) = match change {
-            Change::Create { .. } => (GOOD, "create"),
-            Change::Set { .. } => (WAIT, "change"),
-            Change::Delete { .. } => (BAD, "delete"),
+        let (tone, word) = match change.action {
+            "create" => (GOOD, "create"),
+            "change" => (WAIT, "change"),
+            _ => (BAD, "delete"),
         };
-        let origin = options.origins.filter(|origins| origins.has_drift());
+        let is_done = plan.kind() == PlanKind::Done;
         ChangeView {
             tone,
             word,
@@ -188,20 +181,20 @@ impl ChangeView {
             place: String::new(),
             commit: String::new(),
             path,
-            address: match change {
+            address: match change.action {
                 // It is not there yet, or not any more.
-                Change::Create { .. } if !options.is_done => String::new(),
-                Change::Delete { .. } if options.is_done => String::new(),
-                _ => address("/tree", &[("path", change.path().as_str())]),
+                "create" if !is_done => String::new(),
+                "delete" if is_done => String::new(),
+                _ => address("/tree", &[("path", change.path.as_str())]),
             },
-            origin: match origin.and_then(|origins| origins.at(place)) {
+            origin: match change.origin {
                 None => "",
                 Some(Origin::Commit) => "this commit",
                 Some(Origin::Drift) => "drift",
                 Some(Origin::Both) => "this commit and drift",
             },
             lines: lines.map(Line::new).collect(),
-            znode: change.path().clone(),
+            znode: change.path.clone(),
         }
     }
 }

@@ -11,12 +11,10 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Action;
 use treekeeper_core::model::{printable, short_version};
-use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::history::{CommitReport, Commits, Deployment, KnownDeployment, SavedZnode};
 
 use super::changes::{Changes, Part};
 use super::{Frame, may, show};
-use crate::app::private_file::random_key;
 use crate::controller::{Answer, Question};
 use crate::server::form::address;
 use crate::server::gate::Caller;
@@ -158,12 +156,6 @@ pub(crate) async fn deployment(
     let Answer::Deployment(known, plan, commits) = &*answer else {
         unreachable!("a deployment answers a question about it");
     };
-    let key = random_key();
-    let options = DisplayOptions {
-        secrets: Secrets::Hashed(reader.secret_names(), &key),
-        is_done: true,
-        ..DisplayOptions::default()
-    };
     let shown = |saved: &SavedZnode| SavedZnode {
         path: printable(&saved.path).into_owned(),
         ..*saved
@@ -181,8 +173,8 @@ pub(crate) async fn deployment(
         &DeploymentPage {
             frame: Frame::new(&site, &caller, "/history", format!("Deployment {number}")),
             row: Row::new(known, commits, deployed.as_deref()),
-            changes: Changes::of(plan, &options, part),
-            is_empty: plan.is_empty(),
+            changes: Changes::of(plan, part),
+            is_empty: plan.count() == 0,
             backup: (
                 known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
                 known.backup.len().saturating_sub(SAVED_SHOWN_MAX),

@@ -89,7 +89,7 @@ pub(super) fn since(absence: &str) -> String {
     rest.trim_start_matches([',', ' ']).to_owned()
 }
 
-fn tone(state: HostState) -> &'static str {
+pub(super) fn tone(state: HostState) -> &'static str {
     match state {
         HostState::Converged => GOOD,
         HostState::Missing | HostState::Failed => BAD,
@@ -98,7 +98,7 @@ fn tone(state: HostState) -> &'static str {
 }
 
 /// Returns where a host is in the list: the later the better it is.
-fn rank(state: HostState) -> u8 {
+pub(super) fn rank(state: HostState) -> u8 {
     match state {
         HostState::Failed => 0,
         HostState::Missing => 1,
@@ -159,7 +159,12 @@ fn page(frame: Frame, report: &HostsReport, asked: &Asked) -> HostsPage {
             .rollout
             .as_ref()
             .map(|rollout| rollout.text(Timestamp::now())),
-        version: report.version.clone().unwrap_or_default(),
+        // During a stop or a pause no version is asked of the hosts.
+        version: report
+            .version
+            .clone()
+            .filter(|version| !matches!(&version[..], "None" | "False"))
+            .unwrap_or_default(),
         states,
         is_all: asked.state.is_empty(),
         all,

@@ -10,6 +10,7 @@ pub(super) mod hosts;
 pub(super) mod orders;
 pub(super) mod overview;
 pub(super) mod plan;
+mod recovery;
 pub(super) mod refused;
 pub(super) mod tree;
 
@@ -64,7 +65,11 @@ const PARTS: [(&str, &str); 6] = [
 
 impl Frame {
     fn new(site: &Site, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
-        let state = site.handle.published().borrow().report.state;
+        let report = site.handle.published();
+        let (state, is_stopped) = {
+            let report = &report.borrow().report;
+            (report.state, report.is_stopped)
+        };
         Frame {
             title: title.into(),
             part,
@@ -75,7 +80,7 @@ impl Frame {
                 .map(|holder| (holder.name.clone(), holder.role)),
             word: state.as_str(),
             tone: tone(state),
-            is_stopped: state == Condition::Stopped,
+            is_stopped,
             is_live: false,
             generation: caller.generation,
         }

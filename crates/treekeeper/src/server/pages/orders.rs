@@ -19,6 +19,7 @@ use treekeeper_core::report::Command;
 
 use super::changes::Part;
 use super::plan::Outline;
+use super::recovery::Recovery;
 use super::{Frame, may, show};
 use crate::app::Problem;
 use crate::app::pause::until;
@@ -75,7 +76,7 @@ const fn grave(
 }
 
 /// Everything that can be ordered.
-pub(crate) const ACTS: [Act; 8] = [
+pub(crate) const ACTS: [Act; 9] = [
     act(
         ("sync", "/orders/sync"),
         Action::Sync,
@@ -99,6 +100,12 @@ pub(crate) const ACTS: [Act; 8] = [
         Action::Pause,
         "Pause",
         "Holds new commits, healing or the hosts for a while. A pause ends by itself.",
+    ),
+    act(
+        ("unpause", "/orders/unpause"),
+        Action::Pause,
+        "End the pause",
+        "Ends a pause of new commits or of self-healing now.",
     ),
     grave(
         ("rollback", "/orders/rollback"),
@@ -146,6 +153,9 @@ impl Act {
                 let path = shell_word(&asked.path);
                 format!("treekeeper pause --heal {path} --until 2h --reason 'WHY'")
             }
+            "unpause" if asked.what == "sync" => "treekeeper resume --sync".to_owned(),
+            "unpause" if asked.path.is_empty() => "treekeeper resume --heal".to_owned(),
+            "unpause" => format!("treekeeper resume --heal {}", shell_word(&asked.path)),
             "rollback" if asked.target.is_empty() => "treekeeper rollback 1".to_owned(),
             "rollback" => {
                 format!(
@@ -176,6 +186,10 @@ pub(crate) struct Asked {
     commit: String,
     /// The znode of a heal or a pause.
     path: String,
+    /// The kind of pause that is ended.
+    what: String,
+    /// Whether the override is ticked: it is the way out of a failed deploy.
+    force: bool,
     root: String,
     from: usize,
 }
@@ -195,6 +209,8 @@ struct OrderPage {
     /// Whether there are tokens: without them nobody may order anything.
     has_tokens: bool,
     may_force: bool,
+    /// The failed deploy that a resume would repeat.
+    failed: Option<Recovery>,
 }
 
 impl OrderPage {
@@ -215,21 +231,29 @@ pub(crate) async fn ask(
     let Some(act) = Act::named(uri.path().trim_start_matches("/orders/")) else {
         return answer::refusal(StatusCode::NOT_FOUND, "there is nothing here", None);
     };
-    let outline = match act.name {
-        "rollback" if !asked.target.is_empty() => match way_back(&site, &mut asked).await {
+    let question = match act.name {
+        "rollback" if !asked.target.is_empty() => Some(Question::WayBack(asked.target.clone())),
+        "sync" if asked.force && !asked.commit.is_empty() => Some(Question::Plan(Some(asked.commit.clone()))),
+        _ => None,
+    };
+    let outline = match question {
+        Some(question) => match planned(&site, act, question, &mut asked).await {
             Ok(outline) => Some(outline),
             Err(problem) => return answer::problem(&problem),
         },
-        _ => None,
+        None => None,
     };
     let needs = match may(&site, &caller, act.action) {
         true => "",
         false => act.action.role().as_str(),
     };
-    let deployed = site.handle.snapshot().report.commit;
+    let report = site.handle.snapshot().report;
+    let force = if asked.force { " --force" } else { "" };
+    let failed = report.failed_deploy.as_ref().filter(|_| act.name == "resume");
     let page = OrderPage {
         frame: Frame::new(&site, &caller, "", act.title),
-        command: act.command(&asked, &deployed.unwrap_or_default()),
+        command: act.command(&asked, report.commit.as_deref().unwrap_or_default()) + force,
+        failed: failed.map(|failed| Recovery::new(failed, may(&site, &caller, Action::Force))),
         outline,
         needs,
         has_tokens: !site.reception.borrow().tokens.is_empty(),
@@ -240,30 +264,34 @@ pub(crate) async fn ask(
     show(StatusCode::OK, &page)
 }
 
-/// Returns the plan of a rollback. From then on its commit is asked for: it doesn't change with the next deployment, as
+/// Returns the plan of a form. From then on a rollback names its commit: that doesn't change with the next deployment, as
 /// "one deployment back" does.
-async fn way_back(site: &Site, asked: &mut Asked) -> Result<Outline, Problem> {
-    let reader = site.reader();
-    let planned = reader.read(Question::WayBack(asked.target.clone())).await?;
-    let Answer::Plan(receipt, places) = &*planned else {
+async fn planned(site: &Site, act: Act, question: Question, asked: &mut Asked) -> Result<Outline, Problem> {
+    let answer = site.reader().read(question).await?;
+    let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
-    if let Some(commit) = &receipt.revision {
-        asked.target = commit.to_string();
+    let command = if act.name == "rollback" {
+        Command::Rollback
+    } else {
+        Command::Sync
+    };
+    if let Some(commit) = plan.ending().commit.filter(|_| command == Command::Rollback) {
+        asked.target = commit;
     }
-    let parameters = [("target", &asked.target[..])];
+    let force = if asked.force { "true" } else { "" };
+    let parameters = [
+        ("target", &asked.target[..]),
+        ("commit", &asked.commit),
+        ("force", force),
+    ];
     let part = Part {
-        page: "/orders/rollback",
+        page: act.address,
         parameters: &parameters,
         root: &asked.root,
         from: asked.from,
     };
-    Ok(Outline::of(
-        (receipt, places),
-        reader.secret_names(),
-        Command::Rollback,
-        part,
-    ))
+    Ok(Outline::of(plan, places, command, part))
 }
 
 /// Gives the order of a form, and leads to what became of it.
@@ -282,7 +310,7 @@ pub(crate) async fn give(
         "sync" => orders::sync(sent).await,
         "stop" => orders::stop(sent).await,
         "resume" => orders::resume(sent).await,
-        "pause" => orders::pause(sent).await,
+        "pause" | "unpause" => orders::pause(sent).await,
         "rollback" => orders::rollback(sent).await,
         "unpin" => orders::unpin(sent).await,
         "heal" => orders::heal(sent).await,

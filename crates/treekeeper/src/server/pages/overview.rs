@@ -1,6 +1,7 @@
 //! The overview: how the cluster is, how far the newest commit has come, and what holds it up.
 
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
@@ -8,6 +9,7 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::access::Action;
 use treekeeper_core::code::Code;
 use treekeeper_core::explain;
 use treekeeper_core::model::short_version;
@@ -15,11 +17,14 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
+use treekeeper_core::report::hosts::HostState;
+use treekeeper_core::report::known::Busy;
 use treekeeper_core::report::status::HostReport;
 
 use super::activity::Row as Note;
-use super::hosts::since;
+use super::hosts::{rank, since, tone};
 use super::orders::Act;
+use super::recovery::{Recovery, Way};
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show};
 use crate::controller::Snapshot;
 use crate::server::Site;
@@ -27,10 +32,12 @@ use crate::server::gate::Caller;
 
 /// Hosts on the page: those that need somebody come first.
 const HOSTS_MAX: usize = 10;
-/// Reasons, contested znodes and pauses on the page.
+/// Reasons and contested znodes on the page.
 const LINES_MAX: usize = 10;
 /// Activities on the page.
 const NOTES_MAX: usize = 6;
+/// How long the page waits for the outcome of an action: it must also work without ZooKeeper.
+const ACTION_READ_MAX: Duration = Duration::from_secs(1);
 
 /// What the page is asked besides.
 #[derive(Default, Deserialize)]
@@ -50,7 +57,6 @@ struct Overview {
     read_at: String,
     /// Why the cluster can't be read now.
     away: String,
-    git_stale_since: String,
     /// What became of the order that was just given.
     answers: Vec<Note>,
     road: [Stage; 4],
@@ -61,7 +67,13 @@ struct Overview {
     drift: String,
     is_drifted: bool,
     contested: Vec<String>,
-    pauses: Vec<String>,
+    failed: Option<Recovery>,
+    holds: Vec<Way>,
+    problems: Vec<String>,
+    busy: Option<Busy>,
+    /// When the drift and the branch were last observed.
+    drift_at: String,
+    git_at: String,
     rollout: String,
     hosts: Vec<HostView>,
     /// How many hosts are there, how many of them have converged, and how many are missing.
@@ -99,15 +111,10 @@ struct HostView {
 
 impl HostView {
     fn new(host: &HostReport) -> HostView {
-        let (tone, word) = match (&host.error, host.behind) {
-            (Some(_), _) => (BAD, "failed"),
-            (None, true) => (WAIT, "behind"),
-            (None, false) => (GOOD, "converged"),
-        };
         HostView {
             name: host.name.clone(),
-            tone,
-            word,
+            tone: tone(host.state),
+            word: host.state.word(),
             version: host.version.as_deref().map(short_version).unwrap_or_default(),
             error: host.error.clone().unwrap_or_default(),
         }
@@ -122,14 +129,21 @@ pub(crate) async fn overview(
 ) -> Response {
     let snapshot = site.handle.snapshot();
     let activities = site.handle.activity().activities;
-    let answers = activities.iter().filter(|activity| {
-        let order = activity.order.as_deref();
-        order.is_some_and(|order| order == asked.order)
-    });
-    let acts = acts(&snapshot.report).into_iter();
-    let acts = acts.filter(|act| may(&site, &caller, act.action)).collect();
+    let mut action = site.handle.action(&asked.order);
+    if !asked.order.is_empty()
+        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, site.action(&asked.order)).await
+    {
+        action = Some(read);
+    }
+    let (report, may) = (&snapshot.report, |action| may(&site, &caller, action));
+    let acts = acts(report).into_iter().filter(|act| may(act.action)).collect();
     let page = Overview {
-        answers: answers.map(Note::new).collect(),
+        answers: action.iter().flat_map(Note::of_outcome).collect(),
+        failed: report
+            .failed_deploy
+            .as_ref()
+            .map(|failed| Recovery::new(failed, may(Action::Force))),
+        holds: report.holds.iter().map(|hold| Way::of_hold(hold, may)).collect(),
         notes: activities.iter().rev().take(NOTES_MAX).map(Note::new).collect(),
         ..page(
             Frame::new(&site, &caller, "/", "Overview").live(),
@@ -150,19 +164,19 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
         error: since(&host.absence),
     });
     let mut there: Vec<&HostReport> = report.hosts.iter().collect();
-    there.sort_by_key(|host| (host.error.is_none(), !host.behind));
-    let failed = there.iter().filter(|host| host.error.is_some()).count();
-    let views = there.iter().map(|host| HostView::new(host));
-    let (failed, others): (Vec<_>, Vec<_>) = views.enumerate().partition(|(place, _)| *place < failed);
-    let hosts = failed.into_iter().map(|(_, host)| host).chain(missing);
-    let hosts = hosts.chain(others.into_iter().map(|(_, host)| host));
-    let some = |lines: &[String]| lines.iter().take(LINES_MAX).cloned().collect();
+    there.sort_by_key(|host| rank(host.state));
+    let (failed, others) = there.split_at(there.partition_point(|host| host.state == HostState::Failed));
+    let hosts = failed.iter().map(|host| HostView::new(host)).chain(missing);
+    let hosts = hosts.chain(others.iter().map(|host| HostView::new(host)));
+    let some = |lines: &[String]| {
+        let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
+        lines.iter().take(LINES_MAX).cloned().chain(more).collect()
+    };
     Overview {
         frame,
         sentence: report.sentence.clone(),
         read_at: report.observed_at.clone().unwrap_or_default(),
         away: snapshot.away.clone().unwrap_or_default(),
-        git_stale_since: report.git_stale_since.clone().unwrap_or_default(),
         answers: Vec::new(),
         road: road(report),
         blockers: some(&report.blockers),
@@ -174,12 +188,12 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
         },
         is_drifted: report.drift.is_found(),
         contested: some(&report.contested),
-        pauses: report
-            .pauses
-            .iter()
-            .take(LINES_MAX)
-            .map(|pause| pause.line())
-            .collect(),
+        failed: None,
+        holds: Vec::new(),
+        problems: report.problems.clone(),
+        busy: report.busy.clone(),
+        drift_at: report.observed.drift.clone().unwrap_or_default(),
+        git_at: report.observed.git.clone().unwrap_or_default(),
         rollout: report
             .rollout
             .as_ref()
@@ -194,7 +208,7 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
 }
 
 fn converged(report: &DaemonReport) -> usize {
-    let has_it = |host: &&HostReport| !host.behind && host.error.is_none();
+    let has_it = |host: &&HostReport| host.state == HostState::Converged;
     report.hosts.iter().filter(has_it).count()
 }
 
@@ -208,6 +222,7 @@ fn road(report: &DaemonReport) -> [Stage; 4] {
         Condition::Blocked | Condition::Stalled => (BAD, "can't be deployed now"),
         _ if target.is_empty() => (PLAIN, "no commit was seen yet"),
         _ if is_deployed => (GOOD, "nothing to deploy"),
+        Condition::Stopped => (WAIT, "held by ALL STOP"),
         _ => (WAIT, "waits for a sync"),
     };
     let applied = match (report.state, &report.commit) {
@@ -221,6 +236,7 @@ fn road(report: &DaemonReport) -> [Stage; 4] {
     };
     let (all, converged) = (report.hosts.len(), converged(report));
     let hosts = match (report.state, all, report.missing.len()) {
+        _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "no host deploys".to_owned()),
         (Condition::Stopped, ..) => (BAD, "no host deploys".to_owned()),
         (_, 0, 0) => (PLAIN, "no hosts report here".to_owned()),
         (_, _, 0) if converged == all => (GOOD, format!("all {}", counted(all, "host"))),
@@ -274,10 +290,11 @@ fn lift(code: &Code) -> Option<Lift> {
 /// Returns what people do in this state.
 fn acts(report: &DaemonReport) -> Vec<Act> {
     let names: &[&str] = match report.state {
-        Condition::Stopped => &["resume"],
-        Condition::Paused => &["resume", "sync"],
+        // Each hold has a button of its own.
+        Condition::Stopped => &[],
+        Condition::Paused => &["sync"],
         Condition::Applying => &["abort"],
-        Condition::Blocked if report.codes.contains(&Code::PINNED) => &["unpin"],
+        Condition::Blocked if report.codes.contains(&Code::PINNED) => &[],
         Condition::Blocked | Condition::Stalled | Condition::Pending => &["sync", "pause"],
         Condition::Drifted => &["heal", "pause"],
         _ => &["pause"],
@@ -299,6 +316,11 @@ mod tests {
             name: name.to_owned(),
             version: Some("new".to_owned()),
             behind,
+            state: match (error, behind) {
+                (Some(_), _) => HostState::Failed,
+                (None, true) => HostState::Behind,
+                (None, false) => HostState::Converged,
+            },
             error: error.map(str::to_owned),
         }
     }
@@ -328,7 +350,9 @@ mod tests {
         let mut snapshot = Snapshot::default();
         let host = |number| host(&format!("web-{number}"), false, None);
         snapshot.report.hosts = (0..5_000).map(host).collect();
+        snapshot.report.blockers = vec!["a reason".to_owned(); 25];
         let page = rendered(&snapshot);
+        assert!(page.contains("and 15 more"));
         assert!(page.contains("5000") && page.len() < 40_000, "{}", page.len());
     }
 }

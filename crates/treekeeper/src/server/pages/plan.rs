@@ -9,18 +9,13 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Action;
-use treekeeper_core::gate::Blocker;
 use treekeeper_core::model::short_version;
-use treekeeper_core::operation::{Outcome, Receipt};
-use treekeeper_core::plan::display::summary;
-use treekeeper_core::plan::{DisplayOptions, Plan, Secrets};
-use treekeeper_core::report::ending::Ending;
+use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::{Command, blockers, counted};
 
 use super::changes::{Changes, Part};
 use super::{Frame, may, show};
 use crate::app::places::Places;
-use crate::app::private_file::random_key;
 use crate::controller::{Answer, Question};
 use crate::server::gate::Caller;
 use crate::server::{Site, answer};
@@ -77,27 +72,8 @@ pub(super) struct Outline {
 
 impl Outline {
     /// Returns what is said of the plan of a receipt; drift has the last write of each znode.
-    pub(super) fn of(
-        (receipt, places): (&Receipt, &Places),
-        names: &[String],
-        command: Command,
-        part: Part<'_>,
-    ) -> Outline {
-        let (nothing, key) = (Plan::default(), random_key());
-        let plan = receipt.plan.as_deref().unwrap_or(&nothing);
-        let is_drift = part.page == "/drift";
-        let options = DisplayOptions {
-            secrets: Secrets::Hashed(names, &key),
-            origins: receipt.origins.as_ref().filter(|_| !is_drift),
-            last_writes: if is_drift { &receipt.last_writes } else { &[] },
-            ..DisplayOptions::default()
-        };
-        let ending = Ending::of(receipt, names);
-        let found: &[Blocker] = match &receipt.outcome {
-            Outcome::Refused(blockers) => blockers,
-            _ if is_drift => &[],
-            _ => &receipt.blockers,
-        };
+    pub(super) fn of(plan: &MaskedPlan, places: &Places, command: Command, part: Part<'_>) -> Outline {
+        let (ending, found, summary) = (plan.ending(), plan.blockers(), plan.summary());
         let reason = |reason: blockers::Reason| Reason {
             code: reason.code.as_str(),
             text: reason.text,
@@ -113,16 +89,13 @@ impl Outline {
             }));
         }
         Outline {
-            summary: match &receipt.plan {
-                Some(plan) => summary(plan, &receipt.batches),
-                None => "There is no plan.".to_owned(),
-            },
-            is_planned: receipt.plan.is_some(),
-            is_empty: plan.is_empty(),
+            is_planned: summary.is_some(),
+            summary: summary.unwrap_or_else(|| "There is no plan.".to_owned()),
+            is_empty: plan.count() == 0,
             reasons,
             remedies: blockers::remedies(found, command),
             warnings: ending.warnings,
-            changes: Changes::of(plan, &options, part).written(places),
+            changes: Changes::of(plan, part).written(places),
         }
     }
 }
@@ -151,7 +124,7 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
-    let (Answer::Plan(receipt, places) | Answer::Drift(receipt, places)) = &*answer else {
+    let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
     let (address, title) = if is_drift {
@@ -165,29 +138,17 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
         root: &asked.root,
         from: asked.from,
     };
-    let commit = receipt
-        .revision
-        .as_ref()
-        .map(ToString::to_string)
-        .unwrap_or_default();
+    let commit = plan.ending().commit.unwrap_or_default();
     let is_part = !asked.root.is_empty() || asked.from > 0;
     show(
         StatusCode::OK,
         &PlanPage {
             frame: Frame::new(site, caller, "/plan", title).live(),
             is_drift,
-            count: counted(
-                receipt.plan.as_ref().map_or(0, |plan| plan.changes.len()),
-                "znode",
-            ),
+            count: counted(plan.count(), "znode"),
             commit: short_version(&commit),
             reviewed: commit,
-            outline: Outline::of(
-                (receipt, places),
-                site.reader().secret_names(),
-                Command::Plan,
-                part,
-            ),
+            outline: Outline::of(plan, places, Command::Plan, part),
             whole: if is_part { address } else { "" },
             may_sync: may(site, caller, Action::Sync),
             may_heal: may(site, caller, Action::Heal),

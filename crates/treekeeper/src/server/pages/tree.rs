@@ -243,7 +243,12 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
         deployed: None,
         rows: Vec::new(),
     };
-    match site.reader().read(Question::Blame(path.clone())).await.as_deref() {
+    let question = Question::Blame {
+        path: path.clone(),
+        key: None,
+        revision: None,
+    };
+    match site.reader().read(question).await.as_deref() {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {

@@ -20,7 +20,7 @@ fn the_demo_shows_every_state() {
         "is not deployed",
         "drifted",
         "converged",
-        "behind",
+        "deploying",
         "failed",
         "missing",
         "no space left",

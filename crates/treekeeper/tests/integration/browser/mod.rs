@@ -6,6 +6,7 @@ mod attacks;
 mod demo;
 mod driver;
 mod hostile;
+mod incident;
 mod live;
 mod orders;
 mod pages;

@@ -22,7 +22,7 @@ fn an_admin_orders_everything() {
 
     browser.press("Stop");
     browser.fill("#reason", "fire");
-    send(&browser, "Stop (fire)");
+    send(&browser, "stop (fire)");
     assert!(site.session.text("/hosts").contains("null"));
     // The page changes by itself: nothing is loaded again.
     wait("the way back", || browser.has("a[href='/orders/resume']"));
@@ -42,7 +42,7 @@ fn an_admin_orders_everything() {
         browser.text().contains("workers = 2 -> 7")
     });
     browser.press("Sync now");
-    send(&browser, &format!("Sync of {second:.12}: begins"));
+    send(&browser, &format!("sync of {second:.12}: Synced to"));
     wait("the sync", || site.session.text("/hosts").contains(&second));
     assert!(site.session.text("/shop").contains('7'));
 
@@ -54,7 +54,7 @@ fn an_admin_orders_everything() {
     // Its plan comes first.
     wait("the plan", || browser.text().contains("workers = 7 -> 2"));
     browser.fill("#reason", "a mistake");
-    send(&browser, "Rollback to");
+    send(&browser, "Rolled back to");
     wait("the rollback", || site.session.text("/hosts").contains(&first));
 
     browser.open(&site.url("/orders/unpin"));
@@ -65,12 +65,17 @@ fn an_admin_orders_everything() {
         browser.text().contains("pool = 99 -> 10")
     });
     browser.press("Heal");
-    send(&browser, ": begins");
+    send(&browser, "Healed to");
     wait("the heal", || site.session.text("/shop/database").contains("10"));
 
     browser.open(&site.url("/orders/abort"));
     browser.fill("#reason", "for nothing");
-    send(&browser, "Abort (for nothing)");
+    send(&browser, "abort (for nothing)");
+    browser.press("End the pause");
+    send(&browser, "not paused any more");
+    wait("the newest commit", || {
+        site.session.text("/hosts").contains(&second)
+    });
 }
 
 #[test]

@@ -140,7 +140,8 @@ pub fn cookie_of(answer: &str) -> String {
     cookie.expect("a cookie").to_owned()
 }
 
-fn start(treekeeper: &Treekeeper, arguments: &[String], listen: &str) -> (Foreground, String) {
+/// Starts a daemon, and returns it with its address.
+pub fn start(treekeeper: &Treekeeper, arguments: &[String], listen: &str) -> (Foreground, String) {
     let arguments: Vec<&str> = arguments
         .iter()
         .map(String::as_str)

@@ -208,7 +208,11 @@ fn the_whole_story() {
        Synced to c9bf836b261b: 0 created, 1 changed, 0 deleted in 1 transaction.
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
-       ALL STOP, by web-1 since TIME: c9bf836b261b failed: /bin/sh ended with exit code 1: no workers. 1 host reports an error. `treekeeper resume` ends it.
+       ALL STOP, by web-1 since TIME: c9bf836b261b failed: /bin/sh ended with exit code 1: no workers. 1 host reports an error. `treekeeper resume` would deploy c9bf836b261b again.
+       failed    c9bf836b261b on web-1
+       next      roll back to 0d4e8cd6f696:
+           `treekeeper rollback 0d4e8cd6f696 --force`
+       next      push a fix and deploy it: `treekeeper sync --force`
        version   None
        deployed  c9bf836b261b by MACHINE at TIME
        drift     none
@@ -230,12 +234,12 @@ fn the_whole_story() {
        $ treekeeper serve --listen 127.0.0.1:PORT --poll 1s --drift heal &
        treekeeper serves http://127.0.0.1:PORT
        $ git commit -qam 'Six workers'
-       Synced to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME Synced to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
        # both hosts follow
        $ treekeeper set /shop workers=99
        ...
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       Healed to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME Healed to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper get /shop
        {"type":"web shop","workers":6}
 

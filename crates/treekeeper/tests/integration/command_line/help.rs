@@ -28,6 +28,8 @@ fn the_help_of_the_program() {
       hosts        Show the hosts: versions, who is missing since when, and the rollout
       activity     Show the last 500 things that `treekeeper serve` did or heard: syncs, refusals,
                    drift, orders, webhooks
+      audit        Show the audit log, newest first: the last 1,000 stops, resumes, pauses, rollbacks,
+                   overrides and other actions
       token        Make tokens: who may use `treekeeper serve`, and for what
       agent        Run on a host: deploy the version that /hosts names, and report it
       monitor      Say in one line whether this host, or all of them, run what they should: for Nagios
@@ -77,6 +79,8 @@ fn the_help_of_sync() {
     assert_snapshot!(Treekeeper::offline().stdout(&["sync", "--help"]), @"
     Deploy the newest commit: make the live tree equal to its files, then set the version of /hosts
 
+    With --server the leading daemon runs it, and --revision and every override need the role admin.
+
     Usage: treekeeper sync [OPTIONS]
 
     Options:
@@ -103,7 +107,7 @@ fn the_help_of_sync() {
               Repair drift: also plan when the version is equal already
 
           --no-backup
-              Overwrite drift without backing it up; with --server, for admins only
+              Overwrite drift without backing it up
 
           --revision <REV>
               Sync this commit, tag or branch instead of the branch's tip
@@ -133,6 +137,12 @@ fn the_help_of_sync() {
 
           --prune-roots
               Delete top-level znodes that earlier commits defined and this one doesn't
+
+          --reason <TEXT>
+              The reason, which the audit log records
+
+          --no-wait
+              With --server: return once the action is queued, instead of waiting for its outcome
 
           --server <URL>
               Ask `treekeeper serve` at this address: needs a token, but neither ZooKeeper nor git

@@ -77,6 +77,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("plan", 0, "restore 2 --dry-run"),
     ("error", 1, "restore 99"),
     ("history", 0, "history"),
+    ("audit", 0, "audit"),
     ("history-show", 0, "history show 1"),
     ("error", 1, "history show 99"),
     ("status", 0, "status --fetch"),

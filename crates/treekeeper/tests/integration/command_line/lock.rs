@@ -382,13 +382,16 @@ fn the_help_of_lock_break() {
 
     The node of a client that died is removed by ZooKeeper when its session ends.
 
-    Usage: treekeeper lock break <NODE>
+    Usage: treekeeper lock break [OPTIONS] <NODE>
 
     Arguments:
       <NODE>
               The node as `lock show` prints it: its path, or only its name
 
     Options:
+          --reason <TEXT>
+              The reason, which the audit log records
+
       -h, --help
               Print help (see a summary with '-h')
 

@@ -215,7 +215,7 @@ fn a_pause_ends_with_the_next_sync() {
     assert_snapshot!(scene.said(&["pause"]), @"Paused: the version is False, hosts hold; the next sync, or `treekeeper resume`, ends it.");
     assert_eq!(version(&scene), json!(false));
     assert_snapshot!(scene.printed(&["status"]), @"
-    Paused: the version is False; the next sync does not wait for hosts to converge.
+    Paused: the version is False; the next sync does not wait for hosts to converge. `treekeeper resume` ends it.
     version   False
     deployed  <first short> by MACHINE at TIME
     drift     none

@@ -109,6 +109,7 @@ fn secret_values_are_never_reported() {
         &["rollback", "1"],
         &["unpin"],
         &["unpin", "--json"],
+        &["audit", "--json"],
         &["sync"],
     ] {
         let is_judged = arguments == ["doctor"];
@@ -169,9 +170,9 @@ const MEET_NO_SECRET: [&str; 14] = [
     "help",
 ];
 /// The commands that are tested here.
-const LOOKED_AT: [&str; 18] = [
-    "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate", "import", "set",
-    "blame", "diff", "doctor", "config", "serve", "restore", "capture",
+const LOOKED_AT: [&str; 19] = [
+    "audit", "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate", "import",
+    "set", "blame", "diff", "doctor", "config", "serve", "restore", "capture",
 ];
 
 #[test]

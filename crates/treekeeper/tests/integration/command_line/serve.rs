@@ -260,7 +260,7 @@ fn it_waits_for_a_cluster_and_says_what_is_missing() {
         get(&address, "/readyz").1.contains("127.0.0.1:1")
     });
     assert_eq!(get(&address, "/readyz").0, 503);
-    assert_eq!(state(&address)["state"], "observing");
+    assert_eq!(state(&address)["state"], "unknown");
 }
 
 #[test]

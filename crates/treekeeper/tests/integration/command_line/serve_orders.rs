@@ -99,6 +99,7 @@ fn people_without_zookeeper_ask_the_daemon() {
         let output = person.run(&[command, &asked].concat()).expect(status);
         let commit = head(&desk);
         (output.stdout + &output.stderr)
+            .replace(&format!(" --server {server} --server-ca {ca}"), " FLAGS")
             .replace(&commit, "COMMIT")
             .replace(&commit[..12], "SHORT")
     };
@@ -124,7 +125,10 @@ fn people_without_zookeeper_ask_the_daemon() {
         assert!(shown.contains(line), "{shown}");
         assert!(shown.contains("\nAs of transaction 0x"), "{shown}");
     }
-    assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"Stop (fire): ALL STOP: no host deploys and no sync runs.");
+    assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"
+    ALL STOP: no host deploys and no sync runs.
+    hint: `treekeeper resume FLAGS` ends it
+    ");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
     run(&["status", "--exit-code"], 5);
     assert_snapshot!(run(&["resume"], 0), @"Resumed: hosts should run COMMIT.");

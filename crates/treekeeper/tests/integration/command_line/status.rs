@@ -38,6 +38,9 @@ fn status_shows_hosts_and_what_ails_them() {
     lock.hold();
     assert_snapshot!(scene.printed(&["status"]), @r"
     Converging: 2 of 4 hosts at <first short>.
+    failed    <first short> on web-2
+    next      roll back to the previous deployment: `treekeeper rollback 1 --force`
+    next      push a fix and deploy it: `treekeeper sync --force`
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
@@ -65,6 +68,26 @@ fn status_shows_hosts_and_what_ails_them() {
         "extra": 0,
         "missing": 0
       },
+      "failed_deploy": {
+        "commit": "<first>",
+        "hosts": [
+          "web-2"
+        ],
+        "next_steps": [
+          {
+            "action": "rollback",
+            "command": "treekeeper rollback 1 --force",
+            "commit": null,
+            "text": "roll back to the previous deployment"
+          },
+          {
+            "action": "sync",
+            "command": "treekeeper sync --force",
+            "commit": null,
+            "text": "push a fix and deploy it"
+          }
+        ]
+      },
       "files": null,
       "holder": {
         "created_ms": MILLISECONDS,
@@ -74,29 +97,34 @@ fn status_shows_hosts_and_what_ails_them() {
         "node": "/ZktoolsLocks/,hosts/HEX-lock--SEQUENCE",
         "session": "0xSESSION"
       },
+      "holds": [],
       "hosts": [
         {
           "behind": false,
           "error": null,
           "name": "web-1",
+          "state": "converged",
           "version": "<first>"
         },
         {
           "behind": true,
           "error": "no space\\u{1b}[31m",
           "name": "web-2",
+          "state": "failed",
           "version": "old"
         },
         {
           "behind": true,
           "error": null,
           "name": "web-3",
+          "state": "behind",
           "version": null
         },
         {
           "behind": false,
           "error": null,
           "name": "web-4",
+          "state": "converged",
           "version": "<first>"
         }
       ],
@@ -178,8 +206,10 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "commit": null,
       "denied": [],
       "drift": null,
+      "failed_deploy": null,
       "files": null,
       "holder": null,
+      "holds": [],
       "hosts": [],
       "lock": [],
       "missing": [],

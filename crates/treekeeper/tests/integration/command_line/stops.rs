@@ -74,7 +74,10 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     hint: an operator lifts it with `treekeeper resume`
     ");
     assert_snapshot!(scene.printed(&["status"]), @r"
-    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. `treekeeper resume` ends it.
+    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. `treekeeper resume` would deploy <first short> again.
+    failed    <first short> on web-1, web-3
+    next      roll back to 012345678901: `treekeeper rollback 012345678901 --force`
+    next      push a fix and deploy it: `treekeeper sync --force`
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
@@ -113,6 +116,8 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
     ");
     assert_snapshot!(scene.said(&["resume"]), @r"
+    warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
+    hint: if the commit is at fault, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix and deploy it: `treekeeper sync --force`
     Resumed: hosts should run <first>.
     13 of 13 hosts may deploy it now; a sync of another commit is refused until then:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
@@ -192,8 +197,8 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     deployed  <first short> by MACHINE at TIME
     drift     none
     branch    is deployed, as of 0s ago (--fetch asks git)
-    paused    syncs by daemons until TIME by MACHINE: a drill
-    paused    healing of /a until TIME by MACHINE
+    paused    syncs by daemons until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
+    paused    healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free
     ");
     assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Syncs by daemons are not paused any more.");

@@ -1,13 +1,9 @@
 //! The exit codes of all commands, and which outcome has which.
 
-use std::process::ExitCode;
-
-use treekeeper_core::gate::Blocker;
-use treekeeper_core::intervention::{Ending, Refusal};
-use treekeeper_core::operation::Outcome;
-use treekeeper_core::report::status::Health;
-
-use crate::app::Kind;
+use super::status::Health;
+use crate::gate::Blocker;
+use crate::intervention::{Ending, Refusal};
+use crate::operation::Outcome;
 
 /// The exit codes, one table for all commands (docs/reference/exit-codes.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,26 +30,26 @@ pub enum Exit {
     Terminated = 143,
 }
 
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> ExitCode {
-        ExitCode::from(exit as u8)
-    }
-}
-
-impl From<Kind> for Exit {
-    fn from(kind: Kind) -> Exit {
-        match kind {
-            Kind::Error | Kind::Absent | Kind::Denied => Exit::Error,
-            Kind::Usage => Exit::Usage,
-            Kind::Refused => Exit::Refused,
-            Kind::Stopped => Exit::Stopped,
-            Kind::Busy => Exit::LockHeld,
-            Kind::Unknown => Exit::Unknown,
-        }
-    }
-}
-
 impl Exit {
+    /// Returns the exit code with this number; any other number is an error.
+    pub fn from_number(number: u8) -> Exit {
+        let known = [
+            Exit::Done,
+            Exit::Differences,
+            Exit::Refused,
+            Exit::NotConverged,
+            Exit::Stopped,
+            Exit::LockHeld,
+            Exit::Stale,
+            Exit::Unknown,
+            Exit::Usage,
+        ];
+        known
+            .into_iter()
+            .find(|exit| *exit as u8 == number)
+            .unwrap_or(Exit::Error)
+    }
+
     /// Returns the exit code of an operation.
     pub fn of(outcome: &Outcome) -> Exit {
         match outcome {

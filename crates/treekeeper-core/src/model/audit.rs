@@ -1,0 +1,42 @@
+//! Where the audit log is stored: one sequential znode per entry, named after the id of its action.
+
+/// The parent of the entries.
+pub const AUDIT_PATH: &str = "/treekeeper/audit";
+/// Entries that are kept.
+pub const ENTRIES_MAX: usize = 1_000;
+
+/// The name of an entry's znode; names sort oldest first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EntryName {
+    sequence: u64,
+    id: String,
+}
+
+impl EntryName {
+    /// Returns the path to which the server appends the sequence number of a new entry.
+    pub fn prefix(id: &str) -> String {
+        format!("{AUDIT_PATH}/{id}-")
+    }
+
+    /// Returns the entries among the children of [`AUDIT_PATH`], oldest first.
+    pub fn sorted(children: &[String]) -> Vec<EntryName> {
+        let parse = |name: &String| {
+            let (id, sequence) = name.rsplit_once('-')?;
+            let (id, sequence) = (id.to_owned(), sequence.parse().ok()?);
+            Some(EntryName { sequence, id })
+        };
+        let mut names: Vec<EntryName> = children.iter().filter_map(parse).collect();
+        names.sort();
+        names
+    }
+
+    /// Returns the id of its action.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Returns the path of its znode.
+    pub fn path(&self) -> String {
+        format!("{}{:010}", EntryName::prefix(&self.id), self.sequence)
+    }
+}

@@ -1,0 +1,112 @@
+//! Values that are secret because of other znodes: a `leaves` mount stores `{"name": "API_KEY", "value": "x"}` as two.
+
+use super::keys::NAMES;
+use super::siblings::{VALUES, is_one_of, items_behind_options, keys_beside};
+use crate::model::{Text, Value, ZnodePath, decode};
+
+/// The longest data that can be the name of a secret, or an option.
+const LABEL_BYTES_MAX: usize = 256;
+
+/// What other znodes say about the data of one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Neighbors {
+    /// The data of znodes such as `name`, by that name.
+    labels: Vec<(Text, Value)>,
+    /// The item before it in a list, if that is an option.
+    options: Vec<Value>,
+}
+
+impl Neighbors {
+    /// Returns the znodes that can make the data at `path` secret; none for most paths.
+    pub fn paths(path: &ZnodePath) -> Vec<ZnodePath> {
+        let (text, mut found) = (path.as_str(), Vec::new());
+        let mut start = 0;
+        for part in text.split(['/', '.']) {
+            if is_one_of(part, &VALUES) {
+                for name in NAMES.into_iter().chain(["kind"]) {
+                    let capitalized = name[..1].to_uppercase() + &name[1..];
+                    found.extend([name, &capitalized].map(|name| format!("{}{name}", &text[..start])));
+                }
+            }
+            start += part.len() + 1;
+        }
+        let item = text.strip_suffix(']').and_then(|rest| rest.rsplit_once('['));
+        if let Some((list, Ok(place @ 1..))) = item.map(|(list, place)| (list, place.parse::<usize>())) {
+            found.push(format!("{list}[{}]", place - 1));
+        }
+        found
+            .iter()
+            .filter_map(|path| ZnodePath::parse(path).ok())
+            .collect()
+    }
+
+    /// Returns the neighbors of a znode; `data_at` returns every version of another znode's data that is known.
+    pub fn of<'a, D>(path: &ZnodePath, data_at: impl Fn(&ZnodePath) -> D) -> Neighbors
+    where
+        D: IntoIterator<Item = &'a [u8]>,
+    {
+        let mut neighbors = Neighbors::default();
+        for other in Neighbors::paths(path) {
+            let name = other.as_str().rsplit(['/', '.']).next().unwrap_or_default();
+            for data in data_at(&other)
+                .into_iter()
+                .filter(|data| data.len() <= LABEL_BYTES_MAX)
+            {
+                let Some(value) = decode(data).into_properties().get("string_value").cloned() else {
+                    continue;
+                };
+                if !name.ends_with(']') {
+                    neighbors.labels.push((Text::from(name), value));
+                } else if data.starts_with(b"-") {
+                    neighbors.options.push(value);
+                }
+            }
+        }
+        neighbors
+    }
+
+    /// Returns whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.labels.is_empty() && self.options.is_empty()
+    }
+
+    /// Returns whether they make the data secret; `extra` names look secret besides the built-in ones.
+    pub fn name_a_secret(&self, extra: &[String]) -> bool {
+        let takes_a_secret = |option: &Value| {
+            let command = [option.clone(), Value::String(Text::from("user:word"))];
+            !items_behind_options(&command, extra).is_empty()
+        };
+        !keys_beside(&self.labels, extra).is_empty() || self.options.iter().any(takes_a_secret)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_znode_is_secret_by_the_znodes_beside_it() {
+        let tree = [
+            ("/c/env[0]/name", "API_KEY"),
+            ("/c/env[1]/name", "COLOR"),
+            ("/c/db.Name", "DB_PASSWORD"),
+            ("/c/args[0]", "--password"),
+            ("/c/args[2]", "--port"),
+            ("/s/kind", "Secret"),
+        ];
+        let data_at = |path: &ZnodePath| {
+            tree.iter()
+                .find(|(at, _)| *at == path.as_str())
+                .map(|(_, data)| data.as_bytes())
+        };
+        let is_secret = |path| Neighbors::of(&ZnodePath::fixed(path), data_at).name_a_secret(&[]);
+        assert_eq!(
+            ["/c/env[0]/value", "/c/db.value", "/c/args[1]", "/s/data/dsn"].map(is_secret),
+            [true; 4]
+        );
+        assert_eq!(
+            ["/c/env[1]/value", "/c/env[0]/name", "/c/args[3]", "/s/metadata"].map(is_secret),
+            [false; 4]
+        );
+    }
+}

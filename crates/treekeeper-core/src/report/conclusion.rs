@@ -1,0 +1,106 @@
+//! How an action ended: the exit code and the messages that the local command has for it.
+
+use serde::{Deserialize, Serialize};
+
+use super::exit::Exit;
+use super::{Command, Line, ending, interventions, summary};
+use crate::intervention::Ending;
+use crate::operation::{Outcome, Receipt};
+
+/// How far an action is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ActionState {
+    /// It waits for the leader, or the leader is running it.
+    Pending,
+    Succeeded,
+    Refused,
+    Failed,
+    #[serde(other)]
+    Unknown,
+}
+
+/// The end of an action.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Conclusion {
+    pub state: ActionState,
+    pub exit: Exit,
+    /// One sentence: what was done, or why not.
+    pub result: String,
+    pub lines: Vec<Line>,
+    /// The commit that it deployed, or tried to.
+    pub commit: Option<String>,
+}
+
+impl ActionState {
+    /// Returns the word that programs read.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ActionState::Pending => "pending",
+            ActionState::Succeeded => "succeeded",
+            ActionState::Refused => "refused",
+            ActionState::Failed => "failed",
+            ActionState::Unknown => "unknown",
+        }
+    }
+}
+
+impl Conclusion {
+    /// Returns an end whose result is its first error, or else its first sentence.
+    pub fn new(exit: Exit, lines: Vec<Line>) -> Conclusion {
+        let error = lines.iter().find(|line| matches!(line, Line::Problem { .. }));
+        let result = error.or_else(|| lines.iter().find(|line| matches!(line, Line::Text(_))));
+        Conclusion {
+            state: match exit {
+                Exit::Done => ActionState::Succeeded,
+                Exit::Refused | Exit::NotConverged | Exit::Stopped | Exit::LockHeld | Exit::Stale => {
+                    ActionState::Refused
+                }
+                Exit::Unknown => ActionState::Unknown,
+                _ => ActionState::Failed,
+            },
+            exit,
+            result: result.map_or("", Line::text).to_owned(),
+            lines,
+            commit: None,
+        }
+    }
+
+    /// Returns a success that one sentence describes.
+    pub fn done(text: impl Into<String>) -> Conclusion {
+        Conclusion::new(Exit::Done, vec![Line::Text(text.into())])
+    }
+
+    /// Returns the end of an operation; `verb` begins the sentence of one that was applied.
+    pub fn of_receipt(receipt: &Receipt, secrets: &[String], command: Command, verb: &str) -> Conclusion {
+        let mut lines = ending::lines(receipt, secrets, command);
+        lines.extend(summary::changes(receipt, summary::CHANGES_SHOWN_MAX));
+        lines.extend(summary::lines(receipt, verb));
+        let mut ended = Conclusion::new(Exit::of(&receipt.outcome), lines);
+        match &receipt.outcome {
+            Outcome::Invalid(_) => {
+                let mut reasons = ending::Ending::of(receipt, secrets).reasons.into_iter();
+                ended.result = reasons.next().unwrap_or_default();
+            }
+            outcome if outcome.is_success() => {
+                ended.result = ended.lines.last().map_or("Nothing to do.", Line::text).to_owned()
+            }
+            _ => {}
+        }
+        if command == Command::Rollback {
+            ended.lines.extend(summary::pin(receipt));
+        }
+        ended.commit = receipt.revision.as_ref().map(ToString::to_string);
+        ended
+    }
+
+    /// Returns the end of a stop, resume, pause or unpin; `after` are the lines about what happens next.
+    pub fn of_intervention(ending: &Ending, after: &[Line]) -> Conclusion {
+        let lines = interventions::failure_lines(ending).unwrap_or_else(|| interventions::lines(ending));
+        let mut ended = Conclusion::new(Exit::of_intervention(ending), [&lines, after].concat());
+        if matches!(ending, Ending::Refused(_)) {
+            ended.state = ActionState::Refused;
+        }
+        ended
+    }
+}

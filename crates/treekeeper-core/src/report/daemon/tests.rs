@@ -1,0 +1,131 @@
+//! The state and the sentence that follow from what a daemon knows.
+
+use super::*;
+use crate::gate::Blocker;
+use crate::model::cluster::{ClusterReading, HostsNode, StateReading};
+use crate::model::{DataVersion, Revision};
+use crate::operation::{Failure, Outcome, Receipt};
+use crate::plan::Counts;
+use crate::report::ending::Ending;
+
+const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
+const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
+
+fn cluster(version: &str, drift: Drift) -> Option<(StatusReport, String)> {
+    let data = format!("{{\"version\":{version}}}");
+    let reading = ClusterReading {
+        hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
+        hosts: Vec::new(),
+        state: StateReading::Absent,
+        history: None,
+        denied: Vec::new(),
+        is_state_gone: false,
+        ..ClusterReading::default()
+    };
+    let report = StatusReport::of(&reading, &[], drift);
+    Some((report, "2026-01-02T03:04:05Z".to_owned()))
+}
+
+fn look(revision: &str, outcome: Outcome) -> Ending {
+    let receipt = Receipt {
+        outcome,
+        revision: Revision::parse(revision),
+        ..Receipt::default()
+    };
+    Ending::of(&receipt, &[])
+}
+
+fn said(known: &Known) -> String {
+    let report = DaemonReport::of(known);
+    format!("{}: {}", report.state.as_str(), report.sentence)
+}
+
+fn drift(set: usize) -> Drift {
+    Drift::Known(Counts {
+        set,
+        ..Counts::default()
+    })
+}
+
+#[test]
+fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
+    let known = Known {
+        cluster: Some((
+            StatusReport::of(&ClusterReading::default(), &[], drift(0)),
+            String::new(),
+        )),
+        look: Some(look("", Outcome::Failed(Failure::new("git is away")))),
+        ..Known::default()
+    };
+    insta::assert_snapshot!(said(&known), @"observing: Never synced: there is no /hosts. No commit is known yet: git is away.");
+}
+
+#[test]
+fn one_word_and_one_sentence_say_how_the_cluster_is() {
+    let deployed = format!("\"{DEPLOYED}\"");
+    let mut known = Known::default();
+    insta::assert_snapshot!(said(&known), @"observing: Nothing is known yet.");
+    known.away = Some("no server answers".to_owned());
+    insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
+    known.cluster = cluster(&deployed, drift(0));
+    known.note_look(look(DEPLOYED, Outcome::InSync), "");
+    assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
+    assert!(!DaemonReport::of(&known).is_leader);
+    known.away = None;
+    insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
+    known.cluster = cluster(&deployed, drift(2));
+    insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
+    known.note_look(look(NEWER, Outcome::Planned), "");
+    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waits for a sync.");
+    known.note_look(look(NEWER, Outcome::Failed(Failure::new("git is away"))), "");
+    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is not deployed yet: git is away.");
+    let unchanged = Receipt {
+        outcome: Outcome::InSync,
+        revision: Revision::parse(NEWER),
+        stays_at: Revision::parse(DEPLOYED),
+        ..Receipt::default()
+    };
+    known.cluster = cluster(&deployed, drift(0));
+    let failed = known.look.clone();
+    known.note_look(Ending::of(&unchanged, &[]), "");
+    insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
+    (known.look, known.is_stalled) = (failed, true);
+    insta::assert_snapshot!(said(&known), @"stalled: No success for ten minutes: git is away.");
+    known.cluster = cluster("null", drift(2));
+    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` ends it.");
+}
+
+#[test]
+fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
+    let mut known = Known {
+        cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
+        is_unverified: true,
+        ..Known::default()
+    };
+    known.note_look(look(DEPLOYED, Outcome::InSync), "");
+    insta::assert_snapshot!(said(&known), @"observing: At 0defaced0def, no hosts. The tree is being compared with the deployed commit.");
+    known.is_standby = true;
+    assert_eq!(DaemonReport::of(&known).state, Condition::Observing);
+}
+
+#[test]
+fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
+    let mut known = Known {
+        cluster: cluster("null", drift(0)),
+        ..Known::default()
+    };
+    let stopped = crate::gate::stopped(
+        &known.cluster.as_ref().unwrap().0.cluster,
+        &Default::default(),
+        None,
+    );
+    let blockers: Vec<Blocker> = stopped.into_iter().collect();
+    known.note_look(look(NEWER, Outcome::Refused(blockers)), "");
+    assert_eq!(DaemonReport::of(&known).codes, [Code::STOPPED]);
+    known.cluster = cluster(&format!("\"{DEPLOYED}\""), drift(0));
+    let report = DaemonReport::of(&known);
+    assert_eq!((report.state, report.blockers.len()), (Condition::Pending, 0));
+    let too_large = Failure::new("a file is too large").with_code(Code::TOO_MUCH_TEXT);
+    known.note_look(look(NEWER, Outcome::Failed(too_large)), "");
+    insta::assert_snapshot!(said(&known), @"blocked: feed1234feed is not deployed: a file is too large.");
+}

@@ -1,0 +1,186 @@
+//! The ways out of an incident: what follows a failed deploy, and the command that lifts each hold.
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::cluster::{ClusterReading, FailedDeploy};
+use crate::model::order::Hold;
+use crate::model::pauses::Pause;
+use crate::model::{ClusterVersion, listed, printable, shell_word, short_version};
+
+/// Hosts that a sentence names.
+const NAMED_MAX: usize = 5;
+
+/// A commit whose deploy has failed on hosts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FailedDeployReport {
+    pub commit: String,
+    pub hosts: Vec<String>,
+    /// The most useful one first.
+    pub next_steps: Vec<NextStep>,
+}
+
+/// A command that replaces a failed commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NextStep {
+    /// `sync` or `rollback`.
+    pub action: String,
+    /// The commit that it deploys, if that is known.
+    pub commit: Option<String>,
+    pub text: String,
+    pub command: String,
+}
+
+/// Something that holds the cluster or its daemons until it is lifted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HoldReport {
+    /// `stop`, `hosts`, `sync`, `heal` or `pin`.
+    pub kind: String,
+    /// The subtree of a pause of healing.
+    pub path: Option<String>,
+    pub text: String,
+    /// The command that lifts it.
+    pub command: String,
+}
+
+impl FailedDeployReport {
+    /// Returns the report of a failed deploy; `newest` is the tip of the branch, if that is known.
+    pub fn of(failed: &FailedDeploy, newest: Option<&str>) -> FailedDeployReport {
+        let newer = newest.filter(|newest| *newest != failed.commit.as_str());
+        let sync = NextStep {
+            action: "sync".to_owned(),
+            commit: newer.map(str::to_owned),
+            text: match newer {
+                Some(newer) => format!("deploy the newer commit {}", short_version(newer)),
+                None => "push a fix and deploy it".to_owned(),
+            },
+            command: "treekeeper sync --force".to_owned(),
+        };
+        let target = failed.last_good.as_ref().map(|commit| format!("{commit:.12}"));
+        let rollback = NextStep {
+            action: "rollback".to_owned(),
+            commit: failed.last_good.as_ref().map(ToString::to_string),
+            text: format!(
+                "roll back to {}",
+                target.as_deref().unwrap_or("the previous deployment")
+            ),
+            command: format!("treekeeper rollback {} --force", target.as_deref().unwrap_or("1")),
+        };
+        FailedDeployReport {
+            commit: failed.commit.to_string(),
+            hosts: failed.hosts.clone(),
+            next_steps: if newer.is_some() {
+                vec![sync, rollback]
+            } else {
+                vec![rollback, sync]
+            },
+        }
+    }
+
+    /// Returns the commit and where it failed, as the end of a sentence.
+    pub fn sentence(&self) -> String {
+        format!(
+            "{}, which failed on {}",
+            short_version(&self.commit),
+            listed(&self.hosts, NAMED_MAX)
+        )
+    }
+
+    /// Returns its rows in a status.
+    pub fn rows(&self) -> Vec<String> {
+        let failed = format!(
+            "failed    {} on {}",
+            short_version(&self.commit),
+            listed(&self.hosts, NAMED_MAX)
+        );
+        let steps = self
+            .next_steps
+            .iter()
+            .map(|step| format!("next      {}", step.sentence()));
+        [failed].into_iter().chain(steps).collect()
+    }
+}
+
+impl NextStep {
+    /// Returns what it does, and its command.
+    pub fn sentence(&self) -> String {
+        format!("{}: `{}`", self.text, self.command)
+    }
+}
+
+impl HoldReport {
+    /// Returns every hold of a cluster.
+    pub fn all(cluster: &ClusterReading, pauses: &[Pause]) -> Vec<HoldReport> {
+        let version = cluster
+            .hosts_node
+            .as_ref()
+            .and_then(|node| node.version.as_ref().ok());
+        let of_hosts = match version {
+            Some(ClusterVersion::Stop) => {
+                let note = cluster.stop_note().map(|note| format!(" by {}", note.by));
+                Some(HoldReport::new(
+                    "stop",
+                    &format!("ALL STOP{}", note.unwrap_or_default()),
+                    "resume",
+                ))
+            }
+            // The version is also False between the batches of a sync, which only a sync ends.
+            Some(ClusterVersion::Paused) if !cluster.state.is_applying() => Some(HoldReport::new(
+                "hosts",
+                "the hosts, until the next sync",
+                "resume",
+            )),
+            _ => None,
+        };
+        let pin = cluster
+            .pin()
+            .map(|pin| HoldReport::new("pin", &pin.reported(), "unpin"));
+        of_hosts
+            .into_iter()
+            .chain(pin)
+            .chain(pauses.iter().map(HoldReport::of))
+            .collect()
+    }
+
+    /// Returns the hold of a pause.
+    pub fn of(pause: &Pause) -> HoldReport {
+        match &pause.hold {
+            Hold::Hosts => HoldReport::new("hosts", &pause.line(), "resume"),
+            Hold::Sync { .. } => HoldReport::new("sync", &pause.line(), "resume --sync"),
+            Hold::Heal { path: None, .. } => HoldReport::new("heal", &pause.line(), "resume --heal"),
+            Hold::Heal { path: Some(path), .. } => HoldReport {
+                path: Some(path.as_str().to_owned()),
+                ..HoldReport::new(
+                    "heal",
+                    &pause.line(),
+                    &format!("resume --heal {}", shell_word(path.as_str())),
+                )
+            },
+        }
+    }
+
+    fn new(kind: &str, text: &str, command: &str) -> HoldReport {
+        HoldReport {
+            kind: kind.to_owned(),
+            path: None,
+            text: printable(text).into_owned(),
+            command: format!("treekeeper {}", printable(command)),
+        }
+    }
+
+    /// Returns the word for its state.
+    pub fn word(&self) -> &'static str {
+        match self.kind.as_str() {
+            "stop" => "stopped",
+            "pin" => "pinned",
+            _ => "paused",
+        }
+    }
+
+    /// Returns its row in a status.
+    pub fn row(&self) -> String {
+        format!("{:<10}{}; `{}` lifts it", self.word(), self.text, self.command)
+    }
+}

@@ -1,0 +1,81 @@
+//! The ways out of a failed deploy and of each hold, as buttons beside their commands.
+
+use treekeeper_core::access::Action;
+use treekeeper_core::report::recovery::{FailedDeployReport, HoldReport, NextStep};
+
+use crate::server::form::address;
+
+/// A failed deploy, and what replaces its commit.
+pub(super) struct Recovery {
+    pub(super) sentence: String,
+    pub(super) ways: Vec<Way>,
+}
+
+/// A button and the command that does the same.
+pub(super) struct Way {
+    /// The state that it ends, if it lifts a hold.
+    pub(super) word: &'static str,
+    pub(super) text: String,
+    pub(super) button: &'static str,
+    /// The form; empty if the caller may not send it, or there is nothing to send yet.
+    pub(super) address: String,
+    pub(super) command: String,
+}
+
+impl Recovery {
+    pub(super) fn new(failed: &FailedDeployReport, may_force: bool) -> Recovery {
+        Recovery {
+            sentence: failed.sentence(),
+            ways: failed
+                .next_steps
+                .iter()
+                .map(|step| Way::of_step(step, may_force))
+                .collect(),
+        }
+    }
+}
+
+impl Way {
+    fn of_step(step: &NextStep, may_force: bool) -> Way {
+        let form = |path, name, commit| address(path, &[(name, commit), ("force", "true")]);
+        let (button, address) = match (step.action.as_str(), step.commit.as_deref()) {
+            ("sync", Some(commit)) => ("Deploy the fix", form("/orders/sync", "commit", commit)),
+            ("sync", None) => ("", String::new()),
+            (_, commit) => (
+                "Roll back",
+                form("/orders/rollback", "target", commit.unwrap_or("1")),
+            ),
+        };
+        Way {
+            word: "",
+            text: step.text.clone(),
+            button,
+            address: if may_force { address } else { String::new() },
+            command: step.command.clone(),
+        }
+    }
+
+    /// Returns what lifts a hold; `may` says what the caller may do.
+    pub(super) fn of_hold(hold: &HoldReport, may: impl Fn(Action) -> bool) -> Way {
+        let parameters = [
+            ("what", &hold.kind[..]),
+            ("path", hold.path.as_deref().unwrap_or_default()),
+        ];
+        let (button, action, address) = match hold.kind.as_str() {
+            "sync" | "heal" => (
+                "End the pause",
+                Action::Pause,
+                address("/orders/unpause", &parameters),
+            ),
+            "pin" => ("Unpin", Action::Unpin, "/orders/unpin".to_owned()),
+            _ => ("Resume", Action::Resume, "/orders/resume".to_owned()),
+        };
+        Way {
+            word: hold.word(),
+            text: hold.text.clone(),
+            button,
+            address: if may(action) { address } else { String::new() },
+            command: hold.command.clone(),
+        }
+    }
+}

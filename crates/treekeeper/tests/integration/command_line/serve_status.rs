@@ -1,0 +1,140 @@
+//! The status of `serve` stays true while git or a hook hangs, and its blockers come and go with their causes.
+
+use std::collections::BTreeSet;
+
+use treekeeper_testkit::waiting::wait;
+use treekeeper_zookeeper::{Acl, Permissions};
+
+use super::serve::{Desk, RARELY, SECRET, get, state};
+use crate::support::other_client;
+
+#[test]
+fn a_stop_and_an_edit_show_while_git_hangs() {
+    let mut desk = Desk::new();
+    let (hang, hangs) = (desk.repository.place("hang"), desk.repository.place("hangs"));
+    let script = format!(
+        "case \"$*\" in *ls-remote*|*fetch*) for _ in $(seq 1200); do [ -e {hang:?} ] || break; touch {hangs:?}; sleep 0.1; done;; esac"
+    );
+    desk.treekeeper = desk
+        .treekeeper
+        .with_environment("PATH", &desk.repository.path_with_git(&script));
+    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", RARELY]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    let observed = state(&address)["observed"].clone();
+    assert!(
+        ["cluster", "drift", "git"]
+            .iter()
+            .all(|fact| observed[fact].is_string()),
+        "{observed}"
+    );
+    std::fs::write(&hang, "").expect("a file");
+    wait("git to hang", || hangs.exists());
+    let looks = || {
+        get(&address, "/metrics")
+            .1
+            .lines()
+            .filter(|line| line.starts_with("treekeeper_reconcile_total"))
+            .map(str::to_owned)
+            .collect::<BTreeSet<_>>()
+    };
+    let before = looks();
+
+    desk.session.set("/app", br#"{"n":7}"#);
+    wait("the drift", || state(&address)["state"] == "drifted");
+    desk.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
+    wait("the stop", || {
+        get(&address, "/metrics").1.contains("\ntreekeeper_stopped 1\n")
+    });
+    assert!(get(&address, "/").1.contains("fire"));
+    desk.treekeeper.run(&["resume"]).expect(0);
+    wait("the resume", || state(&address)["state"] == "drifted");
+    assert_eq!(looks(), before, "the same look has hung all the time");
+
+    std::fs::remove_file(&hang).expect("it is there");
+    let line = daemon.line_with_time("the tree has drifted");
+    assert!(
+        line.split(' ')
+            .next()
+            .is_some_and(|time| time.parse::<jiff::Timestamp>().is_ok()),
+        "{line}"
+    );
+}
+
+#[test]
+fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
+    let log = std::cell::OnceCell::new();
+    let desk = Desk::configured(SECRET, |treekeeper| {
+        let log = log.get_or_init(|| treekeeper.file("notified", ""));
+        format!(
+            "[[notify]]\nevents = ['refused']\ncommand = ['sh', '-c', 'echo refused >> \"$0\"', {log:?}]\n"
+        )
+    });
+    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    let bad = desk
+        .repository
+        .commit(&[("app.zk", "/app\n"), ("treekeeper.toml", "nonsense = 1\n")]);
+    wait("the blocker", || state(&address)["state"] == "blocked");
+    assert_eq!(state(&address)["target"], bad);
+    wait("more looks", || {
+        get(&address, "/metrics")
+            .1
+            .contains("treekeeper_reconcile_total{outcome=\"blocked\"} 3")
+    });
+    assert_eq!(
+        std::fs::read_to_string(log.get().expect("a file")).expect("a file"),
+        "refused\n"
+    );
+    desk.wait_for(&desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]));
+    wait("the end of the blocker", || {
+        state(&address)["blockers"][0].is_null()
+    });
+}
+
+#[test]
+fn a_blocker_of_a_manual_daemon_goes_with_its_cause() {
+    let desk = Desk::new();
+    desk.treekeeper.run(&["sync"]).expect(0);
+    desk.session.create("/hosts/web-1", br#"{"version":"older"}"#);
+    desk.treekeeper.run(&["stop"]).expect(0);
+    desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--sync", "manual"]);
+    let codes = || state(&address)["codes"].to_string();
+    wait("the stop", || codes().contains("TK1001"));
+    desk.treekeeper.run(&["resume"]).expect(0);
+    wait("the host alone", || codes() == r#"["TK1002"]"#);
+    desk.session.delete("/hosts/web-1");
+    wait("no blocker", || codes() == "[]");
+}
+
+#[test]
+fn a_znode_that_may_not_be_written_stops_no_other_heal() {
+    let desk = Desk::new();
+    desk.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    desk.treekeeper.run(&["sync"]).expect(0);
+    desk.session.set("/app/a", b"edited");
+    desk.session.set("/app/b", b"edited");
+    let read_only = [Acl {
+        permissions: Permissions::READ,
+        ..Acl::open().remove(0)
+    }];
+    other_client::wait(desk.session.client().set_acl("/app/a", &read_only, -1)).expect("the ACL is set");
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--drift", "heal"]);
+    wait("the other heal", || desk.session.get("/app/b") != b"edited");
+    wait("the reason", || {
+        state(&address)["problems"]
+            .to_string()
+            .contains("denies setting /app/a")
+    });
+}
+
+#[test]
+fn an_edit_below_a_root_that_only_an_overlay_defines_is_seen() {
+    let desk = Desk::new();
+    desk.repository
+        .commit(&[("app.zk", "/app\n"), ("site.zkx", "/site\n  n = 1\n")]);
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY]);
+    wait("the first look", || state(&address)["state"] == "in-sync");
+    desk.session.set("/site", br#"{"n":7}"#);
+    wait("the drift", || state(&address)["state"] == "drifted");
+}

@@ -136,7 +136,6 @@ impl Daemon {
     pub(super) fn note_deployed(&mut self, plan: &Plan) {
         self.heals.iter_mut().for_each(|heals| heals.deployed(plan));
         self.drifted = paths(&plan.left);
-        self.compared = None;
         if let Some((cluster, _)) = &mut self.known.cluster {
             cluster.drift = Drift::Known(Counts::of(&plan.left));
         }

@@ -37,6 +37,7 @@ impl Daemon {
         if let Some(plan) = receipt.synced_plan() {
             // What was deployed just now was read back.
             self.note_deployed(plan);
+            self.synced.clone_from(&receipt.revision);
             self.note_roots(&receipt);
         }
         self.measures.looked(&receipt, began);

@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::model::Revision;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::reconciler::{Event, Heals, Moment, Reconciler, Schedule, Step};
 use treekeeper_core::report::drift::Compared;
@@ -86,6 +87,8 @@ pub struct Daemon {
     accounted_at: Option<String>,
     /// The commit that the known drift is measured against.
     compared: Option<Compared>,
+    /// The commit that the running work has deployed.
+    synced: Option<Revision>,
     /// Its roots that the state does not list.
     unlisted_roots: Vec<String>,
     /// What was healed; a new leader reads first what the one before has left.
@@ -158,6 +161,7 @@ impl Daemon {
             known: Known::default(),
             accounted_at: None,
             compared: None,
+            synced: None,
             unlisted_roots: Vec::new(),
             heals: None,
             drifted: Arc::default(),

@@ -172,9 +172,9 @@ impl Daemon {
 
     fn read(&mut self, cluster: &ClusterReading, contenders: &[Contender], at: String) {
         let compared = Compared::of(cluster).ok();
-        if std::mem::replace(&mut self.compared, compared.clone())
-            .is_some_and(|before| Some(before) != compared)
-        {
+        let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
+        let synced = self.synced.take();
+        if is_other && (synced.is_none() || synced != compared.map(|compared| compared.revision)) {
             // Another client has deployed, or has named another commit.
             self.hear(Event::CompareBy(self.now()));
         }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::reconciler::{
     Drift, Ending, Event, Heals, Moment, Reconciler, Role, Schedule, Step, Syncing, Work,
@@ -54,6 +55,8 @@ struct Daemon<'a> {
     accounted_at: Option<String>,
     /// The commit that the known drift is measured against.
     compared: Option<Compared>,
+    /// The commit that the running work has deployed.
+    synced: Option<Revision>,
     mirror: &'a mut Mirror,
     session: Option<Session>,
     watch: Option<Watch>,
@@ -103,6 +106,7 @@ pub async fn daemon(scene: Rc<Scene>, lock: LockStyle) {
             known: Known::default(),
             accounted_at: None,
             compared: None,
+            synced: None,
             unlisted_roots: Vec::new(),
             mirror: &mut mirror,
             session: None,

@@ -62,9 +62,9 @@ impl Daemon<'_> {
             false => heard_until.filter(|_| is_scan),
         };
         let compared = Compared::of(&cluster).ok();
-        if std::mem::replace(&mut self.compared, compared.clone())
-            .is_some_and(|before| Some(before) != compared)
-        {
+        let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
+        let synced = self.synced.take();
+        if is_other && (synced.is_none() || synced != compared.map(|compared| compared.revision)) {
             self.hear(Event::CompareBy(self.now()));
         }
         if !self.has_bug(Bug::StaleStatus) || self.known.cluster.is_none() {
@@ -91,7 +91,7 @@ impl Daemon<'_> {
         let drift = match receipt.synced_plan() {
             // What was deployed just now was read back.
             Some(plan) => {
-                self.compared = None;
+                self.synced.clone_from(&receipt.revision);
                 self.unlisted_roots = receipt.unlisted_roots(self.known.state());
                 Drift::Known(Counts::of(&plan.left))
             }

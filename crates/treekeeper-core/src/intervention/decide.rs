@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::{Command, Ending, Refusal};
 use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StateReading, StopNote};
+use crate::model::secret::masked_text;
 use crate::model::{
     ClusterVersion, DataVersion, Properties, Revision, Text, Value, ZnodePath, encode, json_value, utc,
     write_json,
@@ -38,7 +39,10 @@ enum Cause {
 /// Decides what a command does to the cluster as it was read.
 pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &ClusterReading) -> Decision {
     match command {
-        Command::Stop { reason } => stop(cluster, by, at, reason.as_deref(), Cause::Operator),
+        Command::Stop { reason } => {
+            let reason = reason.as_deref().map(masked_text);
+            stop(cluster, by, at, reason.as_deref(), Cause::Operator)
+        }
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
         Command::Pause => pause(cluster),
         Command::Unpin => unpin(cluster),

@@ -126,11 +126,12 @@ impl Pauses {
 
     /// Returns them with one more, which replaces an earlier one of the same thing; those that have ended are left out.
     ///
-    /// Ending the pause of a path also ends those below it.
+    /// Ending the pause of a path that has none ends those below it.
     pub fn with(&self, pause: Pause, now: Timestamp) -> Pauses {
         let is_end = pause.hold.until().is_some_and(|until| until <= now);
+        let ends_below = is_end && !self.lasting(now).any(|other| other.hold.is_of(&pause.hold));
         let is_replaced =
-            |other: &Pause| other.hold.is_of(&pause.hold) || (is_end && pause.hold.covers(&other.hold));
+            |other: &Pause| other.hold.is_of(&pause.hold) || (ends_below && pause.hold.covers(&other.hold));
         let others = self.lasting(now).filter(|other| !is_replaced(other));
         let mut pauses: Vec<Pause> = others.cloned().collect();
         pauses.push(pause);

@@ -103,6 +103,11 @@ pub(crate) fn apart(mut found: Vec<Range<usize>>) -> Vec<Range<usize>> {
     apart
 }
 
+/// Returns a person's free text, such as a reason, as it may be stored and shown.
+pub fn masked_text(text: &str) -> String {
+    without_secrets(text, &[], |_| MASK.to_owned()).into_owned()
+}
+
 /// Returns `text` with `substitute` of each secret in its place.
 pub fn without_secrets<'a>(
     text: &'a str,

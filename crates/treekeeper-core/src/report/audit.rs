@@ -8,7 +8,7 @@ use super::reply::{Messages, OutcomeWord, Reply};
 use super::{Line, Word, counted};
 use crate::code::Code;
 use crate::model::order::Order;
-use crate::model::secret::{MASK, without_secrets};
+use crate::model::secret::masked_text;
 use crate::model::{printable, utc};
 use crate::operation::Timestamp;
 
@@ -266,7 +266,7 @@ impl Message {
 
 /// Returns a person's text as the log keeps it: masked, then cut.
 fn stored(text: &str) -> String {
-    cut(&without_secrets(text, &[], |_| MASK.to_owned()))
+    cut(&masked_text(text))
 }
 
 fn cut(text: &str) -> String {

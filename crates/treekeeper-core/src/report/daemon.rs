@@ -315,6 +315,7 @@ fn sentence(known: &Known, state: Condition) -> String {
         (Condition::Blocked, _, Some(reason)) => format!("{target} is not deployed: {reason}."),
         (Condition::Stalled, _, Some(reason)) => format!("No success for ten minutes: {reason}."),
         (Condition::Pending, _, Some(reason)) => format!("{target} is not deployed yet: {reason}."),
+        (Condition::Pending, ..) if known.look.is_none() => format!("{target} is not deployed yet."),
         (Condition::Pending, _, None) => format!("{target} is planned and waits for a sync."),
         (Condition::Drifted, Some(cluster), _) => {
             let contested = match known.contested.len() {

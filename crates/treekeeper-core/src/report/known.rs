@@ -84,6 +84,14 @@ impl Known {
         });
     }
 
+    /// Notes the commit of a look that is still running: what the last look said of another one is obsolete.
+    pub fn note_fetched(&mut self, commit: &str, at: &str) {
+        if self.newest.as_ref().is_none_or(|newest| newest.commit != commit) {
+            (self.look, self.behind) = (None, None);
+        }
+        self.note_newest(commit, at);
+    }
+
     /// Notes how a look at the newest commit has ended.
     pub fn note_look(&mut self, look: Ending, at: &str) {
         if let Some(commit) = &look.commit {

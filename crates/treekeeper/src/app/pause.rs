@@ -4,8 +4,10 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pause, Pauses};
 use treekeeper_core::model::quoted;
+use treekeeper_core::model::secret::masked_text;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::reconciler::{HEALS_PATH, Heals};
+use treekeeper_core::report::counted;
 
 use super::duration;
 use super::problem::Problem;
@@ -46,6 +48,10 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
 /// Too many pauses; NoAuth, a lost session.
 pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> {
     let now = Timestamp::now();
+    let pause = &Pause {
+        reason: pause.reason.as_deref().map(masked_text),
+        ..pause.clone()
+    };
     let before = update(session, |kept| kept.with(pause.clone(), now)).await?;
     if pause.hold.until().is_some_and(|until| until <= now) {
         let left = before.with(pause.clone(), now);
@@ -54,6 +60,13 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
         }
         if left.lasting(now).count() == before.lasting(now).count() {
             return Ok("Nothing changed: there is no such pause.".to_owned());
+        }
+        let below = left.lasting(now).filter(|other| pause.hold.covers(&other.hold));
+        if let count @ 1.. = below.count() {
+            let left = counted(count, "narrower pause");
+            return Ok(format!(
+                "The pause has ended; `treekeeper status` lists the {left} left."
+            ));
         }
     }
     Ok(pause.reported_at(now))

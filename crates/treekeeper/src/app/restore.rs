@@ -111,9 +111,12 @@ pub async fn pause_healing(
     Ok(pause)
 }
 
-/// Returns whether a restore was refused before it wrote anything, so that its pause has no purpose.
+/// Returns whether a restore has ended without writing anything, so that its pause has no purpose.
 pub fn is_untouched(receipt: &Receipt) -> bool {
-    matches!(receipt.outcome, Outcome::Refused(_) | Outcome::LockHeld(_)) && receipt.transactions == 0
+    matches!(
+        receipt.outcome,
+        Outcome::InSync | Outcome::Refused(_) | Outcome::LockHeld(_)
+    ) && receipt.transactions == 0
 }
 
 /// Returns how a restore ended; healing is held by `pause` if it was applied.

@@ -1,5 +1,6 @@
 //! Runs operations on the daemon's session, and remembers what they show of the newest commit and of git.
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
@@ -10,7 +11,7 @@ use treekeeper_core::reconciler::{Ending, Event};
 use treekeeper_core::report::ending;
 
 use super::measures::Remote;
-use super::{Daemon, HEARTBEAT, Notice};
+use super::{Daemon, HEARTBEAT, Notice, observer};
 use crate::app::request::SyncRequest;
 use crate::app::{Problem, pause, status, sync};
 use crate::engine::{self, Job, Link, Update};
@@ -33,7 +34,7 @@ impl Daemon {
             ..request.clone()
         };
         let job = sync::sync(&self.syncer, &self.repository, request, mode);
-        let receipt = self.drive(job, link, cancel).await;
+        let receipt = self.drive_at(job, request.revision.is_none(), link, cancel).await;
         if let Some(plan) = receipt.synced_plan() {
             // What was deployed just now was read back.
             self.note_deployed(plan);
@@ -116,6 +117,17 @@ impl Daemon {
 
     /// Runs a job and passes on its log lines; a person may end it.
     pub(super) async fn drive(&mut self, job: Job, link: &mut Link, cancel: &CancellationToken) -> Receipt {
+        self.drive_at(job, false, link, cancel).await
+    }
+
+    /// With `is_newest`, a slow job publishes the commit that it has fetched before it ends.
+    async fn drive_at(
+        &mut self,
+        job: Job,
+        is_newest: bool,
+        link: &mut Link,
+        cancel: &CancellationToken,
+    ) -> Receipt {
         let (cancel, mut aborts) = (cancel.child_token(), self.aborts.subscribe());
         let (updates, mut stream) = engine::updates();
         let syncer = self.syncer.clone();
@@ -127,12 +139,22 @@ impl Daemon {
         };
         tokio::pin!(driving);
         let mut heartbeat = tokio::time::interval(HEARTBEAT);
-        let mut is_aborted = false;
+        let mut slow = pin!(tokio::time::sleep(observer::PAUSE));
+        let (mut is_aborted, mut fetched) = (false, None);
         let receipt = loop {
             tokio::select! {
                 biased;
-                Some(update) = stream.next() => self.pass_on(update).await,
+                Some(update) = stream.next() => {
+                    if is_newest && let Update::Event(operation::Event::VcsVersion(revision)) = &update {
+                        fetched = Some(revision.to_string());
+                    }
+                    self.pass_on(update).await;
+                }
                 receipt = &mut driving => break receipt,
+                () = &mut slow, if fetched.is_some() => {
+                    let (commit, edition) = (fetched.take().unwrap_or_default(), self.board.known().1);
+                    self.board.amend(edition, |known| known.note_fetched(&commit, &now()));
+                }
                 Ok(()) = aborts.changed() => {
                     is_aborted = true;
                     cancel.cancel();

@@ -24,7 +24,7 @@ use crate::engine::{self, Link};
 use crate::zk::{Session, WatchedChanges, Watching};
 
 /// The time between two readings, and before the first.
-const PAUSE: Duration = Duration::from_millis(500);
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// After this time the status names the work.
 const BUSY_AFTER: Duration = Duration::from_secs(5);
 /// How long written znodes may be compared before the status stops saying that the tree is in sync.

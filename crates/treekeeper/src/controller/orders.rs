@@ -66,9 +66,11 @@ impl Daemon {
         let recorded = audit::stored(link.session(), &queued.id).await.ok().flatten();
         let mut known = recorded.into_iter().chain(self.journal.action(&queued.id));
         if known.all(|entry| entry.is_pending()) {
+            let elected = link.session().id();
             let ended = self.run_once(&queued, link, cancel).await;
             let ended = ended.unwrap_or_else(|problem| (&problem).into());
-            let is_cut_off = cancel.is_cancelled() || link.session().is_over();
+            let is_cut_off =
+                cancel.is_cancelled() || link.session().is_over() || link.session().id() != elected;
             if is_cut_off && ended.exit != Exit::Done {
                 // It stays queued for the next leader.
                 return Err(Failure::new(ended.result).into());
@@ -79,8 +81,12 @@ impl Daemon {
         Ok(zk::delete_own(link.session(), &path).await?)
     }
 
-    /// Records how an action ended.
+    /// Records how an action ended, unless another leader has done that meanwhile.
     pub(super) async fn conclude(&mut self, session: &Session, queued: &Queued, ended: &Conclusion) {
+        let recorded = audit::stored(session, &queued.id).await.ok().flatten();
+        if recorded.is_some_and(|entry| !entry.is_pending()) {
+            return;
+        }
         let entry = queued.entry().concluded(ended, Timestamp::now());
         if let Err(problem) = audit::record(session, &entry).await {
             tracing::warn!(target: NOTE, "action {} is not in the audit log: {problem}", entry.id);

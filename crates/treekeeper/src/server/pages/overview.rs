@@ -293,13 +293,18 @@ fn acts(report: &DaemonReport) -> Vec<Act> {
         // Each hold has a button of its own.
         Condition::Stopped => &[],
         Condition::Paused => &["sync"],
-        Condition::Applying => &["abort"],
+        Condition::Applying => &[],
         Condition::Blocked if report.codes.contains(&Code::PINNED) => &[],
         Condition::Blocked | Condition::Stalled | Condition::Pending => &["sync", "pause"],
         Condition::Drifted => &["heal", "pause"],
         _ => &["pause"],
     };
-    names.iter().filter_map(|name| Act::named(name)).collect()
+    // A standby cannot see whether the leader is working on a pending commit.
+    let may_be_running = report.busy.is_some()
+        || report.state == Condition::Applying
+        || (report.state == Condition::Pending && !report.is_leader);
+    let names = names.iter().copied().chain(may_be_running.then_some("abort"));
+    names.filter_map(Act::named).collect()
 }
 
 #[cfg(test)]

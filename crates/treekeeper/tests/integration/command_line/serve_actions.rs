@@ -232,3 +232,39 @@ fn an_audit_log_that_cannot_be_written_blocks_nothing() {
     );
     assert_eq!(desk.session.json("/hosts")["version"], Value::Null);
 }
+
+#[test]
+fn a_leader_that_wakes_up_leaves_the_outcome_of_its_successor() {
+    let hang = std::cell::OnceCell::new();
+    let desk = Desk::configured(SECRET, |treekeeper| {
+        let hang = hang.get_or_init(|| treekeeper.file("hang", "").with_extension("now"));
+        let script = "mv \"$0\" \"$0.taken\" || exit 0; for _ in $(seq 600); do [ -e \"$0.taken\" ] || break; sleep 0.1; done";
+        format!("[[before_sync]]\nrun = ['sh', '-c', '{script}', {hang:?}]\n")
+    });
+    let hang = hang.get().expect("a path");
+    let taken = hang.with_extension("now.taken");
+    let admin = token(&desk, "ada", "admin");
+    let (leader, at_leader) = replica(&desk, "first", &admin);
+    let (_standby, ada) = replica(&desk, "second", &admin);
+    ada.run("sync", 0);
+    let commit = push(&desk, 2);
+    std::fs::write(hang, "").expect("a file");
+    let id = ada.json("sync --no-wait", 0)["order"].clone();
+    wait("the hook", || taken.exists());
+    wait("the fetched commit", || {
+        let status = at_leader.json("status", 0);
+        status["state"] == "pending" && status["target"] == commit
+    });
+
+    leader.signal("-STOP");
+    let state = |person: &Person| {
+        person.json(&format!("audit {}", id.as_str().expect("an id")), 0)["action"]["state"].clone()
+    };
+    wait("the successor", || state(&ada) == "succeeded");
+    std::fs::remove_file(taken).expect("it is there");
+    leader.signal("-CONT");
+    wait("the old leader", || {
+        at_leader.json("status", 0)["state"] == "standby"
+    });
+    assert_eq!([state(&at_leader), state(&ada)], ["succeeded"; 2]);
+}

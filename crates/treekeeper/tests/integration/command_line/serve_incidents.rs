@@ -120,14 +120,20 @@ fn resume_ends_each_kind_of_pause() {
         "Syncs by daemons are not paused any more.\n"
     );
     assert_eq!(pauses(), 3);
-    run("resume --heal /app");
-    assert_eq!(pauses(), 1);
+    assert!(run("resume --heal /app").contains("the 1 narrower pause left"));
+    assert_eq!(pauses(), 2);
     run("resume --heal");
     assert_eq!(pauses(), 0);
     assert_eq!(
         run("resume --heal /typo"),
         "Nothing changed: there is no such pause.\n"
     );
+    run("pause --sync --until 1h --reason token=hunter2");
+    run("stop --reason password=hunter2");
+    let shown = desk.treekeeper.stdout(&["status"]) + &desk.treekeeper.stdout(&["audit", "--json"]);
+    assert!(shown.contains("token=") && !shown.contains("hunter2"), "{shown}");
+    run("resume");
+    run("resume --sync");
 }
 
 #[test]

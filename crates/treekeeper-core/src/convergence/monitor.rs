@@ -37,6 +37,18 @@ impl Finding {
         finding(Level::Critical, why)
     }
 
+    /// Returns it as at least a warning about a rendered file, unless it is critical already.
+    pub fn with_wrong_file(self, why: &str) -> Finding {
+        match self.level {
+            Level::Critical => self,
+            _ => Finding {
+                level: Level::Warning,
+                text: format!("{}; {}", self.text, printable(why)),
+                ..self
+            },
+        }
+    }
+
     fn with(self, measured: impl IntoIterator<Item = String>) -> Finding {
         Finding {
             measured: measured.into_iter().collect(),
@@ -169,12 +181,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
     };
     let since = node.modified_ms.unwrap_or_default();
     let minutes = (now.as_millisecond() - since).max(0) / 60_000;
-    let late = || {
-        cluster
-            .hosts
-            .iter()
-            .filter(|host| host.version.as_ref() != Some(wanted))
-    };
+    let late = || cluster.hosts.iter().filter(|host| !host.runs(wanted));
     let found = match late().next() {
         None => {
             let since = Timestamp::from_millisecond(since).unwrap_or_default();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::model::cluster::{ClusterReading, Enrolment, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout};
-use crate::model::{ClusterVersion, LiveTree, NodeData, ZnodePath, decode};
+use crate::model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
 
 /// How far a version may go by now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +48,11 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
     let canary = |name: &String| {
         let host = read(hosts.join(name));
         let version = host.and_then(|node| match decode(&node.data) {
+            NodeData::Properties(properties)
+                if properties.get("state") == Some(&Value::String("deploying".into())) =>
+            {
+                None
+            }
             NodeData::Properties(properties) => properties.get("version").map(ClusterVersion::from_value),
             NodeData::Raw(_) => None,
         });
@@ -80,7 +85,7 @@ pub fn current(reading: &ClusterReading) -> Option<(&Rollout, Vec<Canary>)> {
         let host = there.get(name.as_str());
         Canary {
             name: name.clone(),
-            version: host.and_then(|host| host.version.clone()),
+            version: host.and_then(|host| host.version.clone().filter(|version| host.runs(version))),
             since_ms: host.and_then(|host| host.modified_ms).unwrap_or_default(),
             is_drained: fleet
                 .roster

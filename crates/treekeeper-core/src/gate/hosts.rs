@@ -106,7 +106,12 @@ impl HostRules {
         if there < self.min {
             absences.push(Absence::TooFew { there, min: self.min });
         }
-        if !self.canaries.is_empty() && !reading.hosts.is_empty() && self.canaries_there(reading).is_empty() {
+        let has_hosts = there > 0 || in_service(reading).next().is_some();
+        let has_canary = match there {
+            0 => !self.first_hosts(reading).is_empty(),
+            _ => !self.canaries_there(reading).is_empty(),
+        };
+        if !self.canaries.is_empty() && has_hosts && !has_canary {
             let canaries = self.canaries.iter().map(|name| printable(name).into_owned());
             absences.push(Absence::NoCanary {
                 canaries: canaries.collect(),
@@ -146,18 +151,41 @@ impl HostRules {
     pub fn rollout(&self, version: &Revision, reading: &ClusterReading) -> Option<Rollout> {
         (!self.canaries.is_empty()).then(|| Rollout {
             version: version.to_string(),
-            canaries: self.canaries_there(reading),
+            canaries: self.first_hosts(reading),
             soak_seconds: self.soak.as_secs(),
         })
     }
 
-    /// Returns the hosts that are there and that the canaries name, by name or by role.
+    /// Returns the canaries that are there; if none is, those that are remembered, since hosts may be away only briefly.
+    fn first_hosts(&self, reading: &ClusterReading) -> Vec<String> {
+        let there = self.canaries_there(reading);
+        if !there.is_empty() {
+            return there;
+        }
+        let remembered =
+            in_service(reading).filter(|(name, known)| self.is_canary(name, known.role.as_deref()));
+        remembered.map(|(name, _)| name.clone()).collect()
+    }
+
     fn canaries_there(&self, reading: &ClusterReading) -> Vec<String> {
-        let is_named = |name: &str| self.canaries.iter().any(|canary| canary == name);
-        let is_canary = |host: &&Host| is_named(&host.name) || host.role.as_deref().is_some_and(is_named);
-        let canaries = reading.hosts.iter().filter(is_canary);
+        let canaries = reading
+            .hosts
+            .iter()
+            .filter(|host| self.is_canary(&host.name, host.role.as_deref()));
         canaries.map(|host| host.name.clone()).collect()
     }
+
+    fn is_canary(&self, name: &str, role: Option<&str>) -> bool {
+        self.canaries
+            .iter()
+            .any(|canary| canary == name || Some(canary.as_str()) == role)
+    }
+}
+
+/// Returns the remembered hosts that are not drained.
+fn in_service(reading: &ClusterReading) -> impl Iterator<Item = (&String, &Enrolment)> {
+    let roster = reading.fleet.iter().flat_map(|fleet| &fleet.roster);
+    roster.filter(|(_, known)| known.drained.is_none())
 }
 
 /// Returns whether a missing host is not waited for any longer: it counts from the first sync that missed it, since an
@@ -179,7 +207,7 @@ pub(super) fn lagging<'a>(
     rules: &'a HostRules,
     expected: &'a ClusterVersion,
 ) -> impl Iterator<Item = &'a Host> {
-    let lags = move |host: &&Host| host.version.as_ref() != Some(expected);
+    let lags = move |host: &&Host| !host.runs(expected);
     reading
         .hosts
         .iter()

@@ -137,6 +137,13 @@ pub struct Host {
     pub modified_ms: Option<i64>,
 }
 
+impl Host {
+    /// Returns whether it has converged on a version: while it deploys, the one that it reports is being replaced.
+    pub fn runs(&self, version: &ClusterVersion) -> bool {
+        self.version.as_ref() == Some(version) && self.state.as_deref() != Some("deploying")
+    }
+}
+
 /// One look at the cluster's own nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterReading {

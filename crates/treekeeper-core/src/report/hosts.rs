@@ -105,7 +105,7 @@ impl HostState {
         match (&wanted, host.state.as_deref()) {
             _ if host.error.is_some() => HostState::Failed,
             (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
-            (Ok(wanted), _) if host.version.as_ref() == Some(wanted) => HostState::Converged,
+            (Ok(wanted), _) if host.runs(wanted) => HostState::Converged,
             (_, Some("waiting")) => HostState::Waiting,
             (_, Some("deploying")) => HostState::Deploying,
             _ => HostState::Behind,

@@ -219,7 +219,7 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
         Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused) => return Vec::new(),
         Ok(expected) => expected,
     };
-    let is_behind = |host: &&Host| host.version.as_ref() != Some(&expected);
+    let is_behind = |host: &&Host| !host.runs(&expected);
     let behind: Vec<&Host> = cluster.hosts.iter().filter(is_behind).collect();
     let count = counted(cluster.hosts.len(), "host");
     match (cluster.hosts.len(), behind.len()) {

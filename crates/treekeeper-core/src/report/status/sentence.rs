@@ -104,5 +104,5 @@ fn expected(cluster: &ClusterReading) -> Option<ClusterVersion> {
 }
 
 pub(super) fn is_behind(host: &Host, cluster: &ClusterReading) -> bool {
-    expected(cluster).is_some_and(|expected| host.version.as_ref() != Some(&expected))
+    expected(cluster).is_some_and(|expected| !host.runs(&expected))
 }

@@ -163,6 +163,8 @@ pub struct HostRecord {
     pub error: Option<String>,
     /// The end of what its command printed.
     pub error_tail: Option<String>,
+    /// Why the rendered files could not be repaired.
+    pub repair_error: Option<String>,
 }
 
 impl HostRecord {
@@ -177,6 +179,7 @@ impl HostRecord {
             ("error", self.error.as_deref().map(text)),
             ("error_tail", self.error_tail.as_deref().map(text)),
             ("name", Some(text(&self.name))),
+            ("repair_error", self.repair_error.as_deref().map(text)),
             ("role", self.role.as_deref().map(text)),
             ("since", self.since.map(|since| text(&since.to_string()))),
             ("state", Some(text(self.state))),

@@ -3,9 +3,12 @@
 //! Ephemeral znodes are left out: they come and go between two versions, and a file is of one.
 
 use std::collections::BTreeMap;
+use std::iter::Peekable;
+
+use serde::{Deserialize, Serialize};
 
 use crate::model::links::{self, Known, LinkError};
-use crate::model::{LiveTree, NodeId, Value, ZnodePath, decode};
+use crate::model::{LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value, write_json};
 
 /// Levels of a subtree that a file can be made of.
 const DEPTH_MAX: usize = 100;
@@ -18,6 +21,31 @@ const PROPERTY: &str = " =>";
 pub struct Content {
     pub properties: BTreeMap<String, Value>,
     pub children: BTreeMap<String, Content>,
+    /// Its data, if it has no children and they are not a JSON object, as in a mount.
+    pub text: Option<Vec<u8>>,
+    /// Its data, if it has no children and no links, and they are JSON that no tree file has written, as in a mounted file.
+    pub document: Option<Vec<u8>>,
+}
+
+/// A subtree as it was read: its znodes in preorder. Agents keep it in their run directories.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Subtree(Vec<Znode>);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Znode {
+    depth: usize,
+    name: String,
+    data: Data,
+    /// The values of its property links, each as JSON.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    links: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Data {
+    Text(String),
+    Bytes(Vec<u8>),
 }
 
 /// Why a subtree has no content for a file.
@@ -64,41 +92,83 @@ pub fn linked(links: &[PropertyLink], known: &Known) -> Result<Linked, LinkError
         .collect()
 }
 
-impl Content {
-    /// Returns the content of a subtree.
+impl Subtree {
+    /// Returns the subtree at `from`.
     ///
     /// # Errors
     /// No such znode, one that is too deep.
-    pub fn of(tree: &LiveTree, from: &ZnodePath, linked: &Linked) -> Result<Content, NoContent> {
+    pub fn of(tree: &LiveTree, from: &ZnodePath, linked: &Linked) -> Result<Subtree, NoContent> {
         let start = tree.find(from).filter(|id| !tree.content(*id).is_unread());
-        let start = start.ok_or_else(|| NoContent::Absent(from.clone()))?;
-        content(tree, start, linked, DEPTH_MAX)
+        let mut waiting = vec![(start.ok_or_else(|| NoContent::Absent(from.clone()))?, 0)];
+        let mut znodes = Vec::new();
+        while let Some((id, depth)) = waiting.pop() {
+            let path = tree.path(id);
+            if depth == DEPTH_MAX {
+                return Err(NoContent::TooDeep(path));
+            }
+            let links = linked.range((path.clone(), String::new())..);
+            let links = links
+                .take_while(|((at, _), _)| *at == path)
+                .map(|((_, name), value)| {
+                    let mut json = Vec::new();
+                    write_json(value, &mut json);
+                    (name.clone(), String::from_utf8_lossy(&json).into_owned())
+                });
+            znodes.push(Znode {
+                depth,
+                name: tree.name(id).to_owned(),
+                data: String::from_utf8(tree.content(id).data.to_vec())
+                    .map_or_else(|error| Data::Bytes(error.into_bytes()), Data::Text),
+                links: links.collect(),
+            });
+            let is_lasting = |child: &NodeId| tree.content(*child).ephemeral_owner.is_none();
+            waiting.extend(
+                tree.children(id)
+                    .filter(is_lasting)
+                    .map(|child| (child, depth + 1)),
+            );
+        }
+        Ok(Subtree(znodes))
+    }
+
+    /// Returns what files are rendered from.
+    pub fn content(&self) -> Content {
+        let mut znodes = self.0.iter().filter(|znode| znode.depth < DEPTH_MAX).peekable();
+        znodes
+            .next()
+            .map(|top| content(top, &mut znodes))
+            .unwrap_or_default()
     }
 }
 
-fn content(tree: &LiveTree, id: NodeId, linked: &Linked, levels: usize) -> Result<Content, NoContent> {
-    let path = tree.path(id);
-    if levels == 0 {
-        return Err(NoContent::TooDeep(path));
-    }
+fn content<'a>(znode: &Znode, rest: &mut Peekable<impl Iterator<Item = &'a Znode>>) -> Content {
     let mut found = Content::default();
-    for (key, value) in decode(&tree.content(id).data).into_properties().into_entries() {
+    while let Some(child) = rest.next_if(|next| next.depth > znode.depth) {
+        found.children.insert(child.name.clone(), content(child, rest));
+    }
+    let data = match &znode.data {
+        Data::Text(text) => text.as_bytes(),
+        Data::Bytes(bytes) => bytes,
+    };
+    let decoded = decode(data);
+    if found.children.is_empty() && (matches!(decoded, NodeData::Raw(_)) || !data.contains(&b'{')) {
+        found.text = Some(data.to_vec());
+    }
+    let properties = decoded.into_properties();
+    if found.children.is_empty() && found.text.is_none() && encode(&properties).ok().as_deref() != Some(data)
+    {
+        found.document = Some(data.to_vec());
+    }
+    for (key, value) in properties.into_entries() {
         let key = key.to_str_lossy().into_owned();
-        if key.ends_with(SYMBOLIC) {
-            continue;
-        }
-        let Some(name) = key.strip_suffix(PROPERTY) else {
+        if key.ends_with(SYMBOLIC) || key.ends_with(PROPERTY) {
+            found.document = None;
+        } else {
             found.properties.insert(key, value);
-            continue;
-        };
-        if let Some(value) = linked.get(&(path.clone(), name.to_owned())) {
-            found.properties.insert(name.to_owned(), value.clone());
         }
     }
-    let lasting = |child: &NodeId| tree.content(*child).ephemeral_owner.is_none();
-    for child in tree.children(id).filter(lasting) {
-        let below = content(tree, child, linked, levels - 1)?;
-        found.children.insert(tree.name(child).to_owned(), below);
-    }
-    Ok(found)
+    let linked = znode.links.iter();
+    let linked = linked.filter_map(|(name, json)| Some((name.clone(), json_value(json.as_bytes())?)));
+    found.properties.extend(linked);
+    found
 }

@@ -13,6 +13,8 @@ pub use template::Template;
 /// What a file looks like.
 #[derive(Clone, Debug)]
 pub enum Format {
+    /// The text of a znode that holds one, such as a mounted file; JSON for any other.
+    Natural,
     /// One object; children are objects in it.
     Json,
     /// `key=value` as Java reads it; keys of children begin with their names and dots.
@@ -45,6 +47,10 @@ pub enum Unfit {
 /// Content that the format can't hold, a template that fails.
 pub fn render(content: &Content, format: &Format) -> Result<Vec<u8>, Unfit> {
     match format {
+        Format::Natural => match content.text.as_ref().or(content.document.as_ref()) {
+            Some(text) => Ok(text.clone()),
+            None => render(content, &Format::Json),
+        },
         Format::Json => {
             let mut out = Vec::new();
             object(content, 1, &mut out)?;
@@ -82,7 +88,10 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Unfi
     }
     for (name, child) in &content.children {
         begin(name, out);
-        object(child, level + 1, out)?;
+        match &child.text {
+            Some(text) => write_json(&Value::String(String::from_utf8_lossy(text).as_ref().into()), out),
+            None => object(child, level + 1, out)?,
+        }
     }
     if !out.ends_with(b"{") {
         out.push(b'\n');

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::cluster::SLOTS_PATH;
 use crate::model::{DataVersion, LiveTree, ZnodePath};
 
 /// Who holds a slot, as its node says.
@@ -15,6 +14,9 @@ use crate::model::{DataVersion, LiveTree, ZnodePath};
 #[serde(default)]
 pub struct Holder {
     pub host: String,
+    /// The machine and the run directory, which tell two agents of one name apart; 0.2.0 writes none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub at: String,
     /// How long the deploy takes at most, from the last write of the node on.
     pub seconds: u64,
 }
@@ -33,6 +35,11 @@ impl Holder {
     /// Returns what the node says; a slot that was damaged is nobody's, and over.
     pub fn new(data: &[u8]) -> Holder {
         serde_json::from_slice(data).unwrap_or_default()
+    }
+
+    /// Returns whether this host holds it: with `at`, only by the agent there or by one of 0.2.0.
+    pub fn is(&self, host: &str, at: Option<&str>) -> bool {
+        self.host == host && at.is_none_or(|at| self.at.is_empty() || self.at == at)
     }
 
     /// Returns the node's bytes.
@@ -57,8 +64,8 @@ pub fn left(seconds: u64, since_ms: i64, now_ms: i64) -> Option<Duration> {
 }
 
 /// Returns the slots that were read.
-pub fn held(live: &LiveTree) -> Vec<Held> {
-    let slots = live.find(&ZnodePath::fixed(SLOTS_PATH));
+pub fn held(live: &LiveTree, directory: &ZnodePath) -> Vec<Held> {
+    let slots = live.find(directory);
     let slots = slots.into_iter().flat_map(|slots| live.children(slots));
     let held = |id| {
         let node = live.content(id);

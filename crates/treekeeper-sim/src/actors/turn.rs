@@ -78,6 +78,7 @@ async fn slot(scene: &Scene, client: &Plain, host: &str, max: usize) -> bool {
         client.create(path, b"{}", CreateMode::Persistent).await;
     }
     let holder = Holder {
+        at: String::new(),
         host: host.to_owned(),
         seconds: DEPLOY_SECONDS,
     };

@@ -123,6 +123,7 @@ fn run_agents(connect: &str, place: &Path, cancel: &CancellationToken) {
     let agents = LocalSet::new();
     for number in 0..AGENTS {
         let settings = AgentSettings {
+            secret_names: Vec::new(),
             host: format!("web-{number}"),
             machine: format!("web-{number}.example.com"),
             role: None,

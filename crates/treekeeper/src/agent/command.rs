@@ -1,25 +1,19 @@
 //! Runs a command of the operator: in a process group of its own, with a deadline, its output in a file.
 
-use std::fs::{self, File};
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::io::Write;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Child, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::fs::{FallocateFlags, fallocate};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::model::secret::{MASK, without_secrets};
+use treekeeper_core::model::printable;
+use treekeeper_core::model::secret::masked_text;
 
 use super::leftover;
+use super::output::{OUTPUT, Output};
 
-/// The file that gets what commands print.
-pub const OUTPUT: &str = "output.log";
-/// How much of its end is kept: a command that prints for ever fills no disk.
-const OUTPUT_BYTES_MAX: u64 = 1 << 20;
-/// How much of the end of it is reported after a failure.
-const TAIL_BYTES: u64 = 4 * 1024;
 /// How long a command may take to end after it was asked to.
 pub const GRACE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(50);
@@ -37,6 +31,8 @@ pub struct Order {
     pub timeout: Duration,
     /// How long it may take to end after it was asked to.
     pub grace: Duration,
+    /// Names of secrets besides the built-in ones.
+    pub secret_names: Vec<String>,
 }
 
 impl Order {
@@ -53,7 +49,7 @@ impl Order {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failed {
     pub message: String,
-    /// The end of what it printed.
+    /// The end of what it printed, masked.
     pub tail: String,
 }
 
@@ -61,7 +57,7 @@ impl Failed {
     /// Returns a failure of no command.
     pub fn new(message: impl Into<String>) -> Failed {
         Failed {
-            message: message.into(),
+            message: masked_text(&message.into()),
             tail: String::new(),
         }
     }
@@ -74,13 +70,11 @@ impl Failed {
         }
     }
 
-    /// Returns the same as others may read it: commands print passwords.
-    pub fn without_secrets(self) -> Failed {
-        let masked = |text: &str| without_secrets(text, &[], |_| MASK.to_owned()).into_owned();
-        Failed {
-            message: masked(&self.message),
-            tail: masked(&self.tail),
-        }
+    /// Returns it in one line: how it ended, and the last line that the command printed; safe to print.
+    pub fn line(&self) -> String {
+        let said = self.tail.lines().next_back();
+        let said = said.map(|line| format!(": {}", printable(line)));
+        format!("{}{}", printable(&self.message), said.unwrap_or_default())
     }
 }
 
@@ -117,7 +111,13 @@ pub fn run(order: &Order, directory: &Path, cancel: &CancellationToken) -> Resul
         let _ = input.write_all(&order.input);
     }
     let ended = follow(&mut child, order, &output, cancel);
-    output.trim();
+    let is_done = ended.as_ref().is_ok_and(ExitStatus::success);
+    let tail = if is_done {
+        String::new()
+    } else {
+        output.tail(&order.secret_names)
+    };
+    output.compact();
     leftover::forget(directory);
     let message = match ended {
         Ok(status) if status.success() => return Ok(()),
@@ -127,10 +127,7 @@ pub fn run(order: &Order, directory: &Path, cancel: &CancellationToken) -> Resul
         },
         Err(why) => format!("{program} {why}"),
     };
-    Err(Failed {
-        message,
-        tail: output.tail(),
-    })
+    Err(Failed { message, tail })
 }
 
 /// Waits for the end of a command, or ends it with everything that it has started.
@@ -166,66 +163,9 @@ fn follow(
     Err(why)
 }
 
-/// The file that gets what a command prints.
-///
-/// A file and no pipe: what a command leaves running may print on after the agent has ended.
-struct Output {
-    file: File,
-    /// Where this command's part begins.
-    begin: u64,
-}
-
-impl Output {
-    /// Opens the file, a new one if it has grown; the old one stays beside it.
-    fn open(directory: &Path) -> std::io::Result<Output> {
-        let path = directory.join(OUTPUT);
-        if fs::metadata(&path).is_ok_and(|file| file.len() > OUTPUT_BYTES_MAX) {
-            fs::rename(&path, directory.join(format!("{OUTPUT}.1")))?;
-        }
-        let mut options = File::options();
-        let file = options.create(true).read(true).append(true).open(&path)?;
-        let begin = file.metadata()?.len();
-        Ok(Output { file, begin })
-    }
-
-    fn handles(&self) -> std::io::Result<[File; 2]> {
-        Ok([self.file.try_clone()?, self.file.try_clone()?])
-    }
-
-    fn bytes(&self) -> u64 {
-        self.file.metadata().map_or(0, |file| file.len())
-    }
-
-    /// Returns the space of all but the end to the disk, while the command prints on: the file keeps its length, and what
-    /// is gone reads as zeros.
-    fn trim(&self) {
-        let excess = self.bytes().saturating_sub(OUTPUT_BYTES_MAX);
-        if excess > 0 {
-            let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            // Some file systems can't.
-            let _ = fallocate(&self.file, hole, 0, excess);
-        }
-    }
-
-    /// Returns up to this many bytes of the end of what this command has printed.
-    fn end(&self, bytes_max: u64) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        let from = self.bytes().saturating_sub(bytes_max).max(self.begin);
-        let mut file = &self.file;
-        if file.seek(SeekFrom::Start(from)).is_ok() {
-            let _ = file.take(bytes_max).read_to_end(&mut bytes);
-        }
-        bytes
-    }
-
-    fn tail(&self) -> String {
-        let end = self.end(TAIL_BYTES);
-        String::from_utf8_lossy(&end).trim_end().to_owned()
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::MetadataExt;
     use std::process::Command;
 
@@ -240,6 +180,7 @@ mod tests {
             variables: vec![("TREEKEEPER_VERSION", "1".to_owned())],
             timeout,
             grace: Duration::from_millis(200),
+            secret_names: Vec::new(),
         };
         let result = run(&order, place.path(), cancel);
         let output = fs::read_to_string(place.path().join(OUTPUT)).unwrap();
@@ -272,6 +213,16 @@ mod tests {
             "/bin/sh ended with exit code 3: disk full"
         );
         assert_eq!(message("kill -9 $$", LONG), "/bin/sh was ended by signal 9: ");
+    }
+
+    #[test]
+    fn output_is_masked_before_it_is_cut() {
+        let key = "echo '-----BEGIN PRIVATE KEY-----'; yes hunter2hunter2 | head -n 900; echo '-----END PRIVATE KEY-----'";
+        let long = "printf password=; yes hunter2 | head -n 300000 | tr -d '\\n'; echo";
+        for script in [key, long] {
+            let said = message(&format!("{script}; echo the end; exit 1"), LONG);
+            assert!(said.ends_with("the end") && !said.contains("hunter2"), "{said}");
+        }
     }
 
     /// Returns whether a process is there and no zombie.
@@ -313,11 +264,13 @@ mod tests {
             variables: Vec::new(),
             timeout: LONG,
             grace: LONG,
+            secret_names: Vec::new(),
         };
         let failed = run(&order, place.path(), &CancellationToken::new()).unwrap_err();
         assert!(failed.tail.ends_with("the end"), "{failed:?}");
         let output = fs::metadata(place.path().join(OUTPUT)).unwrap();
         let used = output.blocks() * 512;
-        assert!(used <= 2 * OUTPUT_BYTES_MAX, "{used}");
+        assert!(used <= 2 << 20, "{used}");
+        assert_eq!(fs::read(place.path().join(OUTPUT)).unwrap(), b"the end\n");
     }
 }

@@ -7,12 +7,14 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::convergence::HostRecord;
 use treekeeper_core::convergence::slot::Holder;
-use treekeeper_core::model::{ClusterVersion, DataVersion, Value, printable, write_json};
+use treekeeper_core::model::{ClusterVersion, DataVersion, Value, write_json};
 use treekeeper_core::operation::Timestamp;
 
 use super::command::{self, Failed, GRACE, Order};
-use super::files::{self, Rendered, Unrendered};
+use super::files::{self, Rendered};
+use super::output::OUTPUT;
 use super::run_directory::DEPLOYING;
+use super::sources::{Sources, Unread};
 use super::turn::Turn;
 use super::{Agent, BEGUN, Broken};
 use crate::app::Problem;
@@ -46,6 +48,7 @@ enum Ended {
 /// What one try does, away from the session.
 struct Work {
     files: Vec<Rendered>,
+    sources: Sources,
     order: Order,
     deploy: Vec<String>,
     after: Vec<String>,
@@ -56,7 +59,9 @@ struct Work {
 impl Work {
     fn run(&self) -> Result<(), Failed> {
         let run = |words: &[String]| command::run(&self.order.with(words), &self.directory, &self.cancel);
-        let deployed = files::install(&self.files, &self.directory, run).and_then(|()| run(&self.deploy));
+        let keep = || self.sources.keep(&self.directory);
+        let deployed =
+            files::install(&self.files, &self.directory, run, keep).and_then(|()| run(&self.deploy));
         // It also runs after a failure, as the original's.
         let done = run(&self.after);
         deployed.and(done)
@@ -96,6 +101,7 @@ impl Agent {
             Ended::Deployed => {
                 turn.keeps_role = false;
                 self.enter("done", None);
+                self.note_installed();
                 self.convergence.deployed(version);
                 tracing::info!(target: NOTE, "deployed {shown}");
                 service_manager::status(&format!("runs {shown}"));
@@ -105,11 +111,11 @@ impl Agent {
         };
         // As with the original, the others of its role have to wait.
         turn.keeps_role = true;
-        let why = line(&failed);
+        let why = failed.line();
         tracing::warn!(target: NOTE, "{shown} could not be deployed: {why}");
         service_manager::status(&format!("{shown} could not be deployed"));
         if !failed.tail.is_empty() {
-            let output = self.directory.path().join(command::OUTPUT);
+            let output = self.directory.path().join(OUTPUT);
             tracing::info!(target: NOTE, "the whole output is in {}", output.display());
         }
         if let Err(problem) = self.directory.write_status(&version, "error") {
@@ -154,18 +160,17 @@ impl Agent {
             let Some(deployed) = self.once(session, version, at, cancel).await? else {
                 return Ok(Ended::Overtaken);
             };
-            // Others read what becomes of it.
-            let failed = match deployed.map_err(Failed::without_secrets) {
+            let failed = match deployed {
                 Ok(()) => return Ok(Ended::Deployed),
                 Err(_) if cancel.is_cancelled() => return Ok(Ended::Interrupted),
                 Err(failed) if left == 0 => return Ok(Ended::Failed(failed)),
                 Err(failed) => failed,
             };
             let shown = ClusterVersion::from_value(version).short();
-            let (why, seconds) = (line(&failed), pause.as_secs_f32());
+            let (why, seconds) = (failed.line(), pause.as_secs_f32());
             tracing::warn!(target: NOTE, "{shown} could not be deployed: {why}; trying again in {seconds} s");
             tokio::select! {
-                () = tokio::time::sleep(pause) => {}
+                () = self.while_present(session, tokio::time::sleep(pause)) => {}
                 () = cancel.cancelled() => return Ok(Ended::Interrupted),
             }
             pause *= 2;
@@ -186,6 +191,7 @@ impl Agent {
         let all = command.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX));
         Holder {
             host: settings.host.clone(),
+            at: self.place(),
             seconds: all.saturating_add(pause + SLACK).as_secs(),
         }
     }
@@ -208,47 +214,61 @@ impl Agent {
         at: DataVersion,
         cancel: &CancellationToken,
     ) -> Result<Option<Result<(), Failed>>, Broken> {
-        if !zk::is_asked_for(session, &self.hosts, at).await? {
-            return Ok(None);
-        }
-        let files = match files::rendered(session, &self.hosts, at, &self.settings.files).await {
+        let sources = loop {
+            if !zk::is_asked_for(session, &self.hosts, at).await? {
+                return Ok(None);
+            }
+            match Sources::default()
+                .refreshed(session, (&self.hosts, at), &self.settings.files)
+                .await
+            {
+                Ok(sources) => break sources,
+                Err(Unread::Overtaken) => {}
+                Err(Unread::Failed(failed)) => return Ok(Some(Err(failed))),
+                Err(Unread::Session(error)) => return Err(error.into()),
+            }
+        };
+        let files = match files::rendered(&self.settings.files, &sources.subtrees) {
             Ok(files) => files,
-            Err(Unrendered::Overtaken) => return Ok(None),
-            Err(Unrendered::Failed(failed)) => return Ok(Some(Err(failed))),
-            Err(Unrendered::Session(error)) => return Err(error.into()),
+            Err(failed) => return Ok(Some(Err(failed))),
         };
         let work = Work {
             files,
+            sources,
             order: self.order(version),
             deploy: self.settings.deploy.clone(),
             after: self.settings.after.clone(),
             directory: self.directory.path().to_owned(),
             cancel: cancel.clone(),
         };
-        Ok(Some(self.run_noted(version, work).await))
+        Ok(Some(self.run_noted(session, version, work).await))
     }
 
     /// Does the work, and notes it in the run directory: what can't be noted has failed, since the next agent would not
     /// know of it.
-    async fn run_noted(&mut self, version: &Value, work: Work) -> Result<(), Failed> {
+    async fn run_noted(&mut self, session: &Session, version: &Value, work: Work) -> Result<(), Failed> {
         let unnoted = |problem: Problem| Failed::new(problem.to_string());
         self.directory.write_status(version, DEPLOYING).map_err(unnoted)?;
         self.convergence.begun();
         tracing::debug!(target: BEGUN, "{}", ClusterVersion::from_value(version).short());
-        let ran = tokio::task::spawn_blocking(move || work.run()).await;
+        let ran = self
+            .while_present(session, tokio::task::spawn_blocking(move || work.run()))
+            .await;
+        self.upkeep.sources = Sources::kept(self.directory.path());
         ran.unwrap_or_else(|error| Err(Failed::new(error.to_string())))?;
         self.directory.write_version(version).map_err(unnoted)?;
         self.directory.write_status(version, "done").map_err(unnoted)
     }
 
     /// Returns what every command of a deploy gets; it names no program yet.
-    fn order(&self, version: &Value) -> Order {
+    pub(super) fn order(&self, version: &Value) -> Order {
         Order {
             words: Vec::new(),
             input: self.assignment(version),
             variables: self.variables(version),
             timeout: self.settings.timeout,
             grace: GRACE,
+            secret_names: self.settings.secret_names.clone(),
         }
     }
 
@@ -283,13 +303,4 @@ impl Agent {
             ("TREEKEEPER_ZOOKEEPER", self.connection.connect.clone()),
         ]
     }
-}
-
-/// Returns a failure in one line: how it ended, and the last that the command said.
-fn line(failed: &Failed) -> String {
-    let said = failed.tail.lines().next_back();
-    let said = said
-        .map(|line| format!(": {}", printable(line)))
-        .unwrap_or_default();
-    format!("{}{said}", printable(&failed.message))
 }

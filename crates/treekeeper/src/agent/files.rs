@@ -1,22 +1,20 @@
-//! Files made of the tree: each is read in one version, checked, and replaced whole.
+//! Files made of the tree: rendered, checked, replaced together, and reloaded.
 
-use std::collections::BTreeSet;
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::convergence::content::{Content, linked, property_links};
+use treekeeper_core::convergence::content::Subtree;
 use treekeeper_core::convergence::rendering::render;
-use treekeeper_core::model::{DataVersion, ZnodePath, printable};
-use treekeeper_core::operation::Scope;
+use treekeeper_core::model::{ZnodePath, printable};
 
 use super::command::Failed;
+use super::destination::Destination;
 use crate::app::agent_file::FileSettings;
-use crate::app::private_file::{NewFile, replace};
-use crate::zk::{self, ReadMethod, Session, ZkError};
+use crate::app::private_file::replace;
 
-/// Marks files that have not taken their place yet.
-const MARK: &str = "treekeeper";
 /// The file with the paths of those whose reload has not succeeded yet.
 const RELOADS: &str = "reloads";
 
@@ -26,149 +24,110 @@ pub struct Rendered {
     bytes: Vec<u8>,
 }
 
-/// Why files were not rendered.
-pub enum Unrendered {
-    /// `/hosts` was written meanwhile: the tree may be of two versions.
-    Overtaken,
-    Failed(Failed),
-    Session(ZkError),
-}
-
-impl From<ZkError> for Unrendered {
-    fn from(error: ZkError) -> Unrendered {
-        match error {
-            ZkError::Denied { .. } | ZkError::NoNode(_) | ZkError::Other { .. } => {
-                Unrendered::Failed(Failed::new(error.to_string()))
-            }
-            error => Unrendered::Session(error),
-        }
-    }
-}
-
-/// Returns the files of the version that `/hosts` asked for at this data version.
+/// Renders the files whose subtree is known.
 ///
-/// A sync writes `/hosts` before it changes the tree in more than one transaction, and with its last one. So what was
-/// read while `/hosts` stayed as it was is one version's.
-pub async fn rendered(
-    session: &Session,
-    hosts: &ZnodePath,
-    at: DataVersion,
+/// # Errors
+/// A template that fails, content that the format cannot hold.
+pub fn rendered(
     files: &[FileSettings],
-) -> Result<Vec<Rendered>, Unrendered> {
-    let mut rendered = Vec::new();
-    for file in files {
-        rendered.push(one(session, file).await?);
-    }
-    match rendered.is_empty() || zk::is_asked_for(session, hosts, at).await? {
-        true => rendered
-            .into_iter()
-            .collect::<Result<_, _>>()
-            .map_err(Unrendered::Failed),
-        false => Err(Unrendered::Overtaken),
-    }
+    subtrees: &BTreeMap<ZnodePath, Subtree>,
+) -> Result<Vec<Rendered>, Failed> {
+    let one = |(file, subtree): (&FileSettings, &Subtree)| {
+        let format = file.format().map_err(|problem| cannot_make(file, &problem))?;
+        Ok(Rendered {
+            settings: file.clone(),
+            bytes: render(&subtree.content(), &format).map_err(|unfit| cannot_make(file, &unfit))?,
+        })
+    };
+    files
+        .iter()
+        .filter_map(|file| Some((file, subtrees.get(&file.from)?)))
+        .map(one)
+        .collect()
 }
 
-/// Returns one file; what is wrong with it counts only if the tree was of one version.
-async fn one(session: &Session, file: &FileSettings) -> Result<Result<Rendered, Failed>, Unrendered> {
-    let name = printable(&file.path.to_string_lossy()).into_owned();
-    let failed = |why: &dyn std::fmt::Display| {
-        Failed::new(format!("{name} cannot be made: {}", printable(&why.to_string())))
-    };
-    let format = match file.format() {
-        Ok(format) => format,
-        Err(problem) => return Ok(Err(failed(&problem))),
-    };
-    let scope = Scope::new(vec![file.from.clone()], Vec::new());
-    let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
-    let links = property_links(&tree, &file.from);
-    let linked = match zk::read_links(session, |known| linked(&links, known)).await? {
-        Ok(linked) => linked,
-        Err(error) => return Ok(Err(failed(&error))),
-    };
-    let content = match Content::of(&tree, &file.from, &linked) {
-        Ok(content) => content,
-        Err(error) => return Ok(Err(failed(&error))),
-    };
-    let rendered = render(&content, &format).map_err(|unfit| failed(&unfit));
-    Ok(rendered.map(|bytes| Rendered {
-        settings: file.clone(),
-        bytes,
-    }))
+/// Returns the failure to render a file.
+pub fn cannot_make(file: &FileSettings, why: &dyn Display) -> Failed {
+    Failed::new(format!(
+        "{} cannot be made: {}",
+        file.name(),
+        printable(&why.to_string())
+    ))
+}
+
+/// Returns the failure to write a file.
+pub fn cannot_write(path: &Path, error: &std::io::Error) -> Failed {
+    Failed::new(format!(
+        "cannot write {}: {error}",
+        printable(&path.to_string_lossy())
+    ))
 }
 
 impl Rendered {
-    /// Returns whether the file on the disk is another one.
+    /// Returns whether the file on the disk is absent, or has other content or another mode than is configured.
     pub fn differs(&self) -> bool {
-        let is_equal = || -> std::io::Result<bool> {
-            let mode = fs::metadata(&self.settings.path)?.permissions().mode() & 0o777;
-            Ok(mode == self.settings.mode && fs::read(&self.settings.path)? == self.bytes)
+        let FileSettings { path, mode, .. } = &self.settings;
+        let is_equal = |found: fs::Metadata| {
+            found.is_file()
+                && mode.is_none_or(|mode| mode == found.mode() & 0o777)
+                && fs::read(path).is_ok_and(|bytes| bytes == self.bytes)
         };
-        !is_equal().unwrap_or(false)
-    }
-
-    /// Writes the file beside the old one, whose owner it gets.
-    fn write(&self) -> std::io::Result<NewFile> {
-        let path = &self.settings.path;
-        let new = NewFile::write(path, MARK, &self.bytes, 0o600)?;
-        if let Ok(old) = fs::metadata(path) {
-            let file = File::open(new.path())?;
-            let is_ours = file
-                .metadata()
-                .is_ok_and(|new| (new.uid(), new.gid()) == (old.uid(), old.gid()));
-            if !is_ours {
-                fchown(&file, Some(old.uid()), Some(old.gid()))?;
-            }
-        }
-        fs::set_permissions(new.path(), Permissions::from_mode(self.settings.mode))?;
-        Ok(new)
+        !fs::metadata(path).is_ok_and(is_equal)
     }
 }
 
-/// Replaces the files that differ, all or none of them, and then runs their reloads; `run` runs a command.
+/// Replaces the files that differ, all or none of them, and then runs their reloads; `run` runs a command, and `accepted`
+/// is called once every check has passed.
 ///
 /// # Errors
-/// A directory that can't be written to, a check or a reload that fails.
+/// A destination that can't be written to, a check or a reload that fails.
 pub fn install(
     files: &[Rendered],
     directory: &Path,
     run: impl Fn(&[String]) -> Result<(), Failed>,
+    accepted: impl FnOnce() -> Result<(), Failed>,
 ) -> Result<(), Failed> {
-    let cannot_write = |path: &Path, error| {
-        let path = path.to_string_lossy();
-        Failed::new(format!("cannot write {}: {error}", printable(&path)))
-    };
     let mut new = Vec::new();
-    for file in files.iter().filter(|file| file.differs()) {
-        let path = &file.settings.path;
-        let written = file.write().map_err(|error| cannot_write(path, error))?;
-        let checked = run(&with_path(&file.settings.check, written.path()));
-        checked
-            .map_err(|failed| failed.about(&format!("{} is refused", printable(&path.to_string_lossy()))))?;
-        new.push((path.clone(), written));
+    for Rendered { settings, bytes } in files.iter().filter(|file| file.differs()) {
+        let staged = Destination::of(&settings.path).and_then(|to| to.stage(bytes, settings.mode, directory));
+        let staged = staged.map_err(|error| cannot_write(&settings.path, &error))?;
+        let checked = run(&with_path(&settings.check, staged.file.path()));
+        checked.map_err(|failed| failed.about(&format!("{} is refused", settings.name())))?;
+        new.push((&settings.path, staged));
     }
+    accepted()?;
     // Noted first: a process that is killed in between reloads when it runs again.
     let list = directory.join(RELOADS);
-    let mut pending = pending(&list);
+    let mut pending = pending(directory);
     if !new.is_empty() {
-        pending.extend(new.iter().map(|(path, _)| path.clone()));
+        pending.extend(new.iter().map(|(path, _)| (*path).clone()));
         let noted = serde_json::to_vec(&pending).map_err(std::io::Error::from);
         let noted = noted.and_then(|noted| replace(&list, &noted));
-        noted.map_err(|error| cannot_write(&list, error))?;
+        noted.map_err(|error| cannot_write(&list, &error))?;
     }
-    for (path, written) in new {
-        written.take_place().map_err(|error| cannot_write(&path, error))?;
+    for (path, staged) in new {
+        staged.take_place().map_err(|error| cannot_write(path, &error))?;
     }
-    let changed = files.iter().filter(|file| pending.contains(&file.settings.path));
-    let reloads: BTreeSet<&[String]> = changed.map(|file| &file.settings.reload[..]).collect();
-    reloads.into_iter().try_for_each(run)?;
+    reloads(files, &pending).iter().try_for_each(|words| run(words))?;
     // If it stays, the next deploy reloads in vain.
     let _ = fs::remove_file(list);
     Ok(())
 }
 
+/// Returns the reloads of the changed files in the order of the configuration, equal ones once.
+pub fn reloads(files: &[Rendered], changed: &BTreeSet<PathBuf>) -> Vec<Vec<String>> {
+    let mut seen = BTreeSet::new();
+    let files = files
+        .iter()
+        .map(|file| &file.settings)
+        .filter(|file| changed.contains(&file.path));
+    let reloads = files.map(|file| with_path(&file.reload, &file.path));
+    reloads.filter(|words| seen.insert(words.clone())).collect()
+}
+
 /// Returns the files that were replaced, and not reloaded.
-fn pending(list: &Path) -> BTreeSet<PathBuf> {
-    let text = fs::read(list).unwrap_or_default();
+pub fn pending(directory: &Path) -> BTreeSet<PathBuf> {
+    let text = fs::read(directory.join(RELOADS)).unwrap_or_default();
     serde_json::from_slice(&text).unwrap_or_default()
 }
 

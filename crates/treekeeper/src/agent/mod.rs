@@ -6,21 +6,29 @@
 
 mod command;
 mod deploy;
+mod destination;
 mod files;
 mod leftover;
 mod metrics;
+mod output;
 mod preflight;
+mod presence;
+mod repair;
 mod roster;
 mod run_directory;
+mod sources;
 mod turn;
 
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::convergence::{Convergence, HostRecord, Rest, Step};
 use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::model::{ClusterVersion, DataVersion, Value, ZnodePath, printable};
+use treekeeper_core::model::cluster::STATE_PATH;
+use treekeeper_core::model::{ClusterVersion, DataVersion, Value, ZnodePath};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
@@ -31,13 +39,16 @@ use crate::app::audit;
 use crate::engine::intervene_on;
 use crate::progress::NOTE;
 use crate::service_manager;
-use crate::zk::{self, Claim, Session, SessionOptions, ZkError};
+use crate::zk::{self, HostsChange, NodeWatch, Session, SessionOptions, ZkError};
 
 use command::GRACE;
 use metrics::Metrics;
+use repair::Upkeep;
 use run_directory::RunDirectory;
+use sources::Sources;
 
 pub use preflight::{Preview, check, preview};
+pub use repair::wrong_file;
 
 /// The target of the event when a deploy writes files and runs commands, after all that had to be waited for.
 pub const BEGUN: &str = "treekeeper::agent::begun";
@@ -46,8 +57,6 @@ const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
 /// How often an agent makes sure that its node is there, although nothing has changed.
 const LOOK: Duration = Duration::from_secs(30);
-/// How often it asks whether another session has let go of its node.
-const CLAIM_PAUSE: Duration = Duration::from_millis(500);
 
 /// The agent of one host.
 pub struct Agent {
@@ -60,7 +69,14 @@ pub struct Agent {
     record: HostRecord,
     /// Whether the roster may say that this agent deploys.
     is_entered: bool,
+    /// Whether another agent of this name may be deploying: the lock of the role is then that one's.
+    has_twin: bool,
     metrics: Metrics,
+    upkeep: Upkeep,
+    /// A session that was opened during a deploy, after the last one had ended.
+    successor: Option<Session>,
+    /// A message for each SIGHUP, with the new settings if they can be used.
+    reloads: mpsc::Receiver<Option<AgentSettings>>,
 }
 
 /// Why work on a session can't go on.
@@ -100,6 +116,10 @@ impl Agent {
         };
         Ok(Agent {
             convergence: directory.convergence(),
+            upkeep: Upkeep::new(Sources::kept(directory.path())),
+            successor: None,
+            reloads: mpsc::channel(1).1,
+            has_twin: false,
             node: hosts.path().join(&settings.host),
             hosts: hosts.path().clone(),
             directory,
@@ -111,12 +131,18 @@ impl Agent {
         })
     }
 
+    /// Makes it take the settings that `reloads` brings; each message also has its files compared.
+    pub fn reloading(self, reloads: mpsc::Receiver<Option<AgentSettings>>) -> Agent {
+        Agent { reloads, ..self }
+    }
+
     /// Follows `/hosts` until `cancel` is cancelled; with `once`, until there is nothing to deploy.
     ///
     /// # Errors
     /// Another agent with this host's name; a ZooKeeper that refuses the credentials; no port for metrics.
     pub async fn run(mut self, once: bool, cancel: &CancellationToken) -> Result<(), Problem> {
         self.serve_metrics().await?;
+        tokio::spawn(output::keep_bounded(self.directory.path().to_owned()));
         let mut pause = RETRY_MIN;
         while !cancel.is_cancelled() {
             let opened = tokio::select! {
@@ -135,6 +161,7 @@ impl Agent {
                     match ended {
                         Ok(()) => return Ok(()),
                         Err(Broken::Agent(problem)) => return Err(problem),
+                        Err(Broken::Session(_)) if self.successor.is_some() => continue,
                         Err(Broken::Session(error)) => error,
                     }
                 }
@@ -143,6 +170,9 @@ impl Agent {
                 }
                 Err(error) => error,
             };
+            // The kept subtrees need no ZooKeeper.
+            self.end_leftover().await;
+            self.repair_if_due(cancel).await;
             if once {
                 return Err(error.into());
             }
@@ -150,6 +180,7 @@ impl Agent {
             service_manager::status("waiting for ZooKeeper");
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
+                Some(settings) = self.reloads.recv() => self.reload(settings),
                 () = cancel.cancelled() => {}
             }
             pause = (pause * 2).min(RETRY_MAX);
@@ -179,20 +210,6 @@ impl Agent {
         }
     }
 
-    /// Continues the session of an agent that was killed here, or opens one.
-    async fn open(&self) -> Result<Session, ZkError> {
-        let servers = &self.connection.connect;
-        if let Some(key) = self.directory.session(servers)
-            && let Some(session) = Session::resume(&self.connection, &key).await?
-        {
-            tracing::info!(target: NOTE, "the agent before this one was killed: its session continues");
-            return Ok(session);
-        }
-        let session = Session::open(&self.connection).await?;
-        self.directory.keep_session(servers, session.key());
-        Ok(session)
-    }
-
     /// Follows `/hosts` on one session.
     async fn follow(
         &mut self,
@@ -200,9 +217,16 @@ impl Agent {
         once: bool,
         cancel: &CancellationToken,
     ) -> Result<(), Broken> {
+        if !self.await_first_sync(session, once, cancel).await? {
+            return Ok(());
+        }
         if self.is_entered {
             // The deploy is over that ran when the last session ended.
             self.enrol(session).await;
+            if self.record.state != "error" {
+                // Another agent of this name may have the host's node by now, and wait for these.
+                self.release_left(session).await?;
+            }
         }
         self.report(session, cancel).await?;
         service_manager::ready();
@@ -217,7 +241,7 @@ impl Agent {
             let step = self.convergence.next(hosts.as_ref());
             // Whoever gets the slot must not begin with what failed here.
             if may_hold_slot && !matches!(step, Step::Stop { .. }) {
-                zk::free_slots_of(session, &self.settings.host).await?;
+                self.release_left(session).await?;
                 may_hold_slot = false;
             }
             match step {
@@ -236,27 +260,64 @@ impl Agent {
                     self.stop(session, version, why).await;
                     continue;
                 }
-                Step::Rest(Rest::Converged) if may_hold_role => {
+                Step::Rest(Rest::Converged) if may_hold_role && !self.has_twin => {
                     self.release_role(session).await?;
                     may_hold_role = false;
                     continue;
                 }
-                Step::Rest(why) if once => return Ok(self.end(why)?),
-                Step::Rest(_) => {}
-            }
-            let look = async {
-                tokio::select! {
-                    () = session.reconnected() => {}
-                    () = tokio::time::sleep(LOOK) => {}
-                }
-            };
-            tokio::select! {
-                () = change.wait() => {}
-                () = cancel.cancelled() => return Ok(()),
-                () = look => {
-                    if !zk::has_host(session, &self.node).await? {
-                        self.report(session, cancel).await?;
+                Step::Rest(why) => {
+                    let synced = self.tend(session, why, at, cancel).await?;
+                    if once {
+                        return Ok(self.end(why)?);
                     }
+                    self.rest(session, change, synced, cancel).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the files right while there is nothing to deploy; returns a watch for the next sync or heal, if one matters.
+    async fn tend(
+        &mut self,
+        session: &Session,
+        why: Rest,
+        at: DataVersion,
+        cancel: &CancellationToken,
+    ) -> Result<Option<NodeWatch>, Broken> {
+        let mut synced = None;
+        if why == Rest::Converged {
+            if !self.settings.files.is_empty() {
+                synced = Some(zk::watch_host(session, &ZnodePath::fixed(STATE_PATH)).await?)
+                    .filter(NodeWatch::is_set);
+            }
+            self.refresh(session, at).await?;
+        }
+        let reported = self.record.repair_error.clone();
+        self.repair_if_due(cancel).await;
+        if self.record.repair_error != reported {
+            self.report(session, cancel).await?;
+        }
+        Ok(synced)
+    }
+
+    /// Waits until there may be something to do.
+    async fn rest(
+        &mut self,
+        session: &Session,
+        change: HostsChange,
+        synced: Option<NodeWatch>,
+        cancel: &CancellationToken,
+    ) -> Result<(), Broken> {
+        let look = tokio::time::timeout(LOOK, session.reconnected());
+        tokio::select! {
+            () = change.wait() => {}
+            Some(()) = OptionFuture::from(synced.map(NodeWatch::wait)) => {}
+            Some(settings) = self.reloads.recv() => self.reload(settings),
+            () = cancel.cancelled() => {}
+            _ = look => {
+                if !zk::has_host(session, &self.node).await? {
+                    self.report(session, cancel).await?;
                 }
             }
         }
@@ -269,51 +330,13 @@ impl Agent {
         if self.record.state == "error" {
             return Err(Problem::error("the version could not be deployed"));
         }
+        if let Some(why) = &self.record.repair_error {
+            return Err(Problem::error(format!("the files could not be repaired: {why}")));
+        }
         if let Some(hindrance) = why.hindrance() {
             tracing::info!(target: NOTE, "nothing was deployed: {hindrance}");
         }
         Ok(())
-    }
-
-    /// Writes what is known of the host to its node, which becomes this session's; waits for an earlier session of this
-    /// host to end.
-    async fn report(&mut self, session: &Session, cancel: &CancellationToken) -> Result<(), Broken> {
-        let begin = tokio::time::Instant::now();
-        let patience = session.timeout() * 2;
-        let mut is_waiting = false;
-        loop {
-            let data = self.record.to_bytes(self.convergence.own());
-            let node = || printable(self.node.as_str()).into_owned();
-            match zk::claim_host(session, &self.node, &data).await? {
-                Claim::Ours => return Ok(()),
-                Claim::Replaced(old) => {
-                    let version = old.get("version").filter(|version| **version != Value::Null);
-                    if let (None, Some(version)) = (self.convergence.own(), version) {
-                        // An operator registered the host by hand, with what runs there.
-                        self.directory.write_version(version)?;
-                        self.convergence.deployed(version.clone());
-                        continue;
-                    }
-                    return Ok(());
-                }
-                Claim::Taken if begin.elapsed() >= patience => {
-                    return Err(
-                        Problem::busy(format!("another agent is running: it holds {}", node())).into(),
-                    );
-                }
-                Claim::Taken => {
-                    if !is_waiting {
-                        let limit = patience.as_secs();
-                        tracing::info!(target: NOTE, "another session holds {}: waiting for its end, up to {limit} s", node());
-                        is_waiting = true;
-                    }
-                    tokio::select! {
-                        () = tokio::time::sleep(CLAIM_PAUSE) => {}
-                        () = cancel.cancelled() => return Ok(()),
-                    }
-                }
-            }
-        }
     }
 
     /// Raises ALL STOP for a version that failed here; if the session is lost, the next one is asked again.

@@ -1,17 +1,20 @@
 //! What can be known before a host is registered: whether the commands and templates are usable, and what a deploy would
 //! do.
 
-use std::env;
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::collections::BTreeSet;
+use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
+use rustix::fs::{Access, access};
 use serde::Serialize;
 use treekeeper_core::convergence::{Rest, Step};
-use treekeeper_core::model::{ClusterVersion, DataVersion, printable};
+use treekeeper_core::model::{ClusterVersion, DataVersion, printable, quoted};
 
-use super::files::{self, Rendered, Unrendered};
+use super::destination::{Destination, writable_directory};
+use super::files::{self, Rendered, cannot_write};
 use super::run_directory::convergence_in;
+use super::sources::{Sources, Unread};
 use crate::app::Problem;
 use crate::app::agent::AgentSettings;
 use crate::zk::{self, Session, SessionOptions};
@@ -35,7 +38,7 @@ pub struct Preview {
     pub commands: Vec<Vec<String>>,
 }
 
-/// Fails if a command isn't there or a template has an error in it.
+/// Fails if a command cannot be started, a template has an error in it, or a file cannot be written.
 ///
 /// # Errors
 /// The first of them.
@@ -43,29 +46,64 @@ pub fn check(settings: &AgentSettings) -> Result<(), Problem> {
     let of_files = settings.files.iter().flat_map(|file| [&file.check, &file.reload]);
     for words in [&settings.deploy, &settings.after].into_iter().chain(of_files) {
         if let Some(program) = words.first()
-            && !is_there(program, &settings.run_directory)
+            && let Some(why) = fault(program, &settings.run_directory)
         {
             let name = printable(program);
-            return Err(Problem::configuration(format!(
-                "[agent] names the command {name}, which is not there"
-            ))
-            .with_hint("give the path of a program that this user may run; it is started without a shell"));
+            return Err(
+                Problem::configuration(format!("[agent] names the command {name}, {why}")).with_hint(
+                    "give the path of a program that this user may run; it is started without a shell",
+                ),
+            );
         }
     }
-    settings.files.iter().try_for_each(|file| file.format().map(drop))
+    let mut destinations = BTreeSet::new();
+    for file in &settings.files {
+        file.format()?;
+        let found = Destination::of(&file.path);
+        let found =
+            found.map_err(|error| Problem::configuration(cannot_write(&file.path, &error).message))?;
+        if !destinations.insert(found.path) {
+            return Err(Problem::configuration(format!(
+                "two [[agent.file]] write {}",
+                file.name()
+            )));
+        }
+    }
+    let usable = writable_directory(&settings.run_directory).map(drop);
+    usable.map_err(|error| Problem::error(cannot_write(&settings.run_directory, &error).message))
 }
 
-/// Returns whether a program can be started in a directory, as the system looks for it.
-fn is_there(program: &str, directory: &Path) -> bool {
-    let can_run = |path: PathBuf| {
-        let found = fs::metadata(path);
-        found.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
+/// Returns why a program cannot be started in a directory, as the end of a sentence.
+fn fault(program: &str, directory: &Path) -> Option<String> {
+    let Some(path) = located(program, directory) else {
+        return Some("which is not there".to_owned());
     };
+    let mut head = Vec::new();
+    fs::File::open(path).ok()?.take(256).read_to_end(&mut head).ok()?;
+    let head = String::from_utf8_lossy(&head);
+    let line = head.strip_prefix("#!")?.split('\n').next()?;
+    let mut words = line.split([' ', '\t']).filter(|word| !word.is_empty());
+    let first = words.next()?;
+    let by_env = words
+        .next()
+        .filter(|word| first.ends_with("/env") && !word.starts_with('-'));
+    let missing = [first]
+        .into_iter()
+        .chain(by_env)
+        .find(|name| located(name, directory).is_none())?;
+    Some(format!("whose interpreter {} is not there", quoted(missing)))
+}
+
+/// Returns the program that the system would start in a directory.
+fn located(program: &str, directory: &Path) -> Option<PathBuf> {
+    let can_run = |path: &PathBuf| path.is_file() && access(path, Access::EXEC_OK).is_ok();
     match program.contains('/') {
-        true => can_run(directory.join(program)),
+        true => Some(directory.join(program)).filter(can_run),
         false => {
             let path = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
-            env::split_paths(&path).any(|place| can_run(place.join(program)))
+            env::split_paths(&path)
+                .map(|place| place.join(program))
+                .find(can_run)
         }
     }
 }
@@ -93,16 +131,24 @@ async fn preview_on(
         let (node, _) = zk::watch_hosts(session, hosts.path()).await?;
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
-        // Under a stop or a pause the tree may be of two versions.
-        let files = match step {
-            Step::Rest(Rest::Stopped | Rest::Paused | Rest::NoVersion) => Vec::new(),
-            _ => match files::rendered(session, hosts.path(), at, &settings.files).await {
-                Ok(files) => files,
-                Err(Unrendered::Overtaken) => continue,
-                Err(Unrendered::Failed(failed)) => return Err(Problem::error(failed.message)),
-                Err(Unrendered::Session(error)) => return Err(error.into()),
-            },
+        let mut sources = match step {
+            Step::Deploy(_) => Sources::default(),
+            _ => Sources::kept(&settings.run_directory),
         };
+        // Under a stop or a pause the tree may be of two versions.
+        if matches!(step, Step::Deploy(_) | Step::Rest(Rest::Converged)) {
+            sources = match sources
+                .refreshed(session, (hosts.path(), at), &settings.files)
+                .await
+            {
+                Ok(sources) => sources,
+                Err(Unread::Overtaken) => continue,
+                Err(Unread::Failed(failed)) => return Err(Problem::error(failed.message)),
+                Err(Unread::Session(error)) => return Err(error.into()),
+            };
+        }
+        let files = files::rendered(&settings.files, &sources.subtrees);
+        let files = files.map_err(|failed| Problem::error(failed.message))?;
         let mut preview = Preview {
             host: settings.host.clone(),
             runs: convergence
@@ -116,11 +162,11 @@ async fn preview_on(
         match step {
             Step::Deploy(version) => {
                 preview.deploys = Some(ClusterVersion::from_value(&version).to_string());
-                preview.add_work(settings, &files);
             }
             Step::Rest(why) => preview.held = why.hindrance(),
             Step::Stop { .. } => {}
         }
+        preview.add_work(settings, &files);
         return Ok(preview);
     }
     Err(Problem::error("the version of the hosts changes all the time"))
@@ -132,10 +178,12 @@ impl Preview {
         let path = |file: &&Rendered| file.settings.path.to_string_lossy().into_owned();
         self.writes = differing.iter().map(path).collect();
         let checks = differing.iter().map(|file| &file.settings.check);
-        let mut reloads: Vec<&Vec<String>> = differing.iter().map(|file| &file.settings.reload).collect();
-        reloads.sort();
-        reloads.dedup();
-        let commands = checks.chain(reloads).chain([&settings.deploy, &settings.after]);
+        let changed = differing.iter().map(|file| file.settings.path.clone()).collect();
+        let reloads = files::reloads(files, &changed);
+        let deploy = [&settings.deploy, &settings.after]
+            .into_iter()
+            .filter(|_| self.deploys.is_some());
+        let commands = checks.chain(&reloads).chain(deploy);
         self.commands = commands.filter(|words| !words.is_empty()).cloned().collect();
     }
 }

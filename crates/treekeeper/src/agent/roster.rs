@@ -15,13 +15,17 @@ impl Agent {
     /// said only.
     pub(super) async fn enrol(&mut self, session: &Session) {
         let at = self.place();
-        let renew = |known: Option<Enrolment>, _| {
+        let mut has_twin = false;
+        let renew = |known: Option<Enrolment>, since_ms| {
             let mut known = self.renewed(known);
             known.deploying = known.deploying.filter(|other| other.at != at);
+            let left =
+                |other: &Deploying| slot::left(other.seconds, since_ms, Timestamp::now().as_millisecond());
+            has_twin = known.deploying.as_ref().and_then(left).is_some();
             Some(known)
         };
         match zk::remember_host(session, &self.settings.host, renew).await {
-            Ok(_) => self.is_entered = false,
+            Ok(_) => (self.is_entered, self.has_twin) = (false, has_twin),
             Err(error) => tracing::warn!(target: NOTE, "nobody will miss this host: {error}"),
         }
     }
@@ -49,7 +53,7 @@ impl Agent {
         let entered = zk::remember_host(session, &self.settings.host, renew).await;
         let Some((at, left)) = other else {
             match entered {
-                Ok(_) => self.is_entered = true,
+                Ok(_) => (self.is_entered, self.has_twin) = (true, false),
                 Err(error) if session.is_over() => return Err(error),
                 Err(error) => tracing::warn!(target: NOTE, "nobody will miss this host: {error}"),
             }
@@ -71,7 +75,7 @@ impl Agent {
     }
 
     /// Returns what another agent of this name can't have.
-    fn place(&self) -> String {
+    pub(super) fn place(&self) -> String {
         format!("{}:{}", self.settings.machine, self.directory.path().display())
     }
 }

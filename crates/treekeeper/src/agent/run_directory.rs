@@ -20,6 +20,8 @@ use crate::zk::SessionKey;
 /// Names the running system: a session is continued on it only, since a copy of the directory may be elsewhere.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const SESSION: &str = "session";
+/// Says why the rendered files could not be repaired, as long as that is so.
+const REPAIR_ERROR: &str = "repair_error";
 /// The status while a deploy has to wait: nothing of the version is there yet.
 pub const WAITING: &str = "waiting";
 /// The status while files are written and commands run.
@@ -166,6 +168,16 @@ impl RunDirectory {
         }
     }
 
+    /// Tells the monitor why the files could not be repaired, or that they are right.
+    pub fn write_repair_error(&self, why: Option<&str>) {
+        match why {
+            _ if why == repair_error_in(&self.path).as_deref() => {}
+            // The log and the host's node say it too.
+            Some(why) => drop(self.replace(REPAIR_ERROR, why.as_bytes())),
+            None => drop(fs::remove_file(self.path.join(REPAIR_ERROR))),
+        }
+    }
+
     /// Replaces a file, so that readers see the old one or the new one.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), Problem> {
         let file = self.path.join(name);
@@ -197,6 +209,11 @@ pub fn convergence_in(directory: &Path) -> Convergence {
         convergence.begun();
     }
     convergence
+}
+
+/// Returns why the agent of a directory could not repair its files.
+pub fn repair_error_in(directory: &Path) -> Option<String> {
+    fs::read_to_string(directory.join(REPAIR_ERROR)).ok()
 }
 
 fn status_in(directory: &Path) -> String {

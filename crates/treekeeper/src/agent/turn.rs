@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::convergence::HostRecord;
 use treekeeper_core::convergence::rollout::{Canary, Parallel, Stage, stage, was_open};
 use treekeeper_core::convergence::slot::Holder;
-use treekeeper_core::model::cluster::{ROLLOUT_PATH, Rollout};
+use treekeeper_core::model::cluster::{ROLLOUT_PATH, Rollout, SLOTS_PATH};
 use treekeeper_core::model::{ClusterVersion, Value, ZnodePath, listed, printable};
 use treekeeper_core::operation::{Depth, Timestamp};
 
@@ -27,6 +27,8 @@ const NAMED_MAX: usize = 5;
 pub(super) struct Turn {
     role: Option<AgentLock>,
     shared: Option<AgentLock>,
+    /// Keeps `shared` from newer agents also after the session has ended.
+    shared_slot: Option<Slot>,
     slot: Option<Slot>,
     /// Whether the hosts of its role have to wait until this one has deployed something.
     pub keeps_role: bool,
@@ -45,25 +47,30 @@ impl Turn {
     /// # Errors
     /// A session that has to end: the locks go with it, and the next one frees the slot.
     async fn end(self, session: &Session) -> Result<(), ZkError> {
+        for slot in [self.slot, self.shared_slot].into_iter().flatten() {
+            zk::free_slot(session, slot).await?;
+        }
         let role = self.role.filter(|_| !self.keeps_role);
         for lock in [self.shared, role].into_iter().flatten() {
             lock.release(session).await?;
         }
-        match self.slot {
-            Some(slot) => zk::free_slot(session, slot).await,
-            None => Ok(()),
-        }
+        Ok(())
     }
 
-    /// Notes that a deploy is tried again; returns whether the host still has its slot.
+    /// Restarts the time of its slots, and gives up those that have expired; returns whether it still has all.
     ///
     /// # Errors
     /// A lost session.
     pub(super) async fn renew(&mut self, session: &Session, holder: &Holder) -> Result<bool, ZkError> {
-        match &mut self.slot {
-            Some(slot) => zk::renew_slot(session, slot, holder).await,
-            None => Ok(true),
+        let mut has_all = true;
+        for place in [&mut self.shared_slot, &mut self.slot] {
+            if let Some(slot) = place
+                && !zk::renew_slot(session, slot, holder).await?
+            {
+                (*place, has_all) = (None, false);
+            }
         }
+        Ok(has_all)
     }
 }
 
@@ -127,7 +134,7 @@ impl Agent {
         let changed = change.wait();
         tokio::pin!(changed);
         let mut clock = None;
-        if queued.rollout.is_some() || self.settings.max_parallel.is_some() {
+        if queued.rollout.is_some() || self.settings.max_parallel.is_some() || self.settings.lock.is_some() {
             clock = Some(self.wait_in_line(session, version, cancel).await?);
         }
         let mut reported = String::new();
@@ -147,9 +154,15 @@ impl Agent {
                 tracing::info!(target: NOTE, "{} waits: {}", named.short(), hold.why);
                 reported.clone_from(&hold.why);
             }
+            self.repair_if_due(cancel).await;
             tokio::select! {
                 () = hold.wait() => {}
                 () = &mut changed => break,
+                // Its limits may have changed.
+                Some(settings) = self.reloads.recv() => {
+                    self.reload(settings);
+                    break;
+                }
                 () = cancel.cancelled() => break,
             }
             if !zk::has_host(session, &self.node).await? {
@@ -165,7 +178,10 @@ impl Agent {
     /// Says again what was said before a turn that nothing has come of.
     pub(super) fn go_back(&mut self, turn: &Turn) {
         let (record, status) = &turn.before;
-        self.record = record.clone();
+        self.record = HostRecord {
+            repair_error: self.record.repair_error.take(),
+            ..record.clone()
+        };
         self.directory.restore_status(status);
     }
 
@@ -178,6 +194,15 @@ impl Agent {
             self.enrol(session).await;
         }
         turn.end(session).await
+    }
+
+    /// Releases the slots and the lock of a deploy that is over, although its session or its agent has ended first.
+    pub(super) async fn release_left(&self, session: &Session) -> Result<(), ZkError> {
+        zk::free_slots_of(session, &self.settings.host, Some(&self.place())).await?;
+        match &self.settings.lock {
+            Some(of) => AgentLock::release_left(session, of).await,
+            None => Ok(()),
+        }
     }
 
     /// Takes what can be taken, and returns what this host has to wait for, if anything.
@@ -198,6 +223,9 @@ impl Agent {
         }
         let (host, machine) = (&self.settings.host, &self.settings.machine);
         let turn = &mut queued.turn;
+        // Time spent waiting must not shorten the slots that are held already.
+        turn.renew(session, &self.holder(self.settings.retry_pause))
+            .await?;
         if let (None, Some(role)) = (&turn.role, &self.settings.role) {
             turn.role = AgentLock::enter_role(session, role, host, machine).await?;
             turn.keeps_role = turn.role.as_ref().is_some_and(|lock| lock.is_left);
@@ -211,10 +239,29 @@ impl Agent {
         if let Some(hold) = held(session, &mut turn.shared).await? {
             return Ok(Some(hold));
         }
-        if let (None, Some(parallel)) = (&turn.slot, self.settings.max_parallel)
-            && let Some(hold) = self.slot(session, parallel, turn, now_ms).await?
-        {
-            return Ok(Some(hold));
+        if let (None, Some(of)) = (&turn.shared_slot, &self.settings.lock) {
+            let (directory, why) = (
+                AgentLock::slot_directory(of),
+                "a host with the same lock may still be deploying",
+            );
+            match self.slot(session, (&directory, 1), why, now_ms).await? {
+                Ok(slot) => turn.shared_slot = Some(slot),
+                Err(hold) => return Ok(Some(hold)),
+            }
+        }
+        if let (None, Some(parallel)) = (&turn.slot, self.settings.max_parallel) {
+            let slots = match parallel {
+                Parallel::Count(count) => count,
+                percent => percent.slots(&zk::read_roster(session).await?.roster),
+            };
+            let why = format!("as many hosts as may deploy it now ({slots})");
+            match self
+                .slot(session, (&ZnodePath::fixed(SLOTS_PATH), slots), &why, now_ms)
+                .await?
+            {
+                Ok(slot) => turn.slot = Some(slot),
+                Err(hold) => return Ok(Some(hold)),
+            }
         }
         self.enter_alone(session, now_ms).await
     }
@@ -268,7 +315,7 @@ impl Agent {
                     return Ok(Some(Hold {
                         why: "the canaries run it, and must for a while".to_owned(),
                         watch: None,
-                        at_most: left,
+                        at_most: left.min(LOOK),
                     }));
                 }
                 Stage::Canaries(pending) => pending,
@@ -300,20 +347,13 @@ impl Agent {
     async fn slot(
         &self,
         session: &Session,
-        parallel: Parallel,
-        turn: &mut Turn,
+        (directory, slots): (&ZnodePath, usize),
+        why: &str,
         now_ms: i64,
-    ) -> Result<Option<Hold>, ZkError> {
-        let slots = match parallel {
-            Parallel::Count(count) => count,
-            percent => percent.slots(&zk::read_roster(session).await?.roster),
-        };
+    ) -> Result<Result<Slot, Hold>, ZkError> {
         let holder = self.holder(self.settings.retry_pause);
-        let (hosts, watch, at_most) = match zk::take_slot(session, &holder, slots, now_ms).await? {
-            Slots::Taken(slot) => {
-                turn.slot = Some(slot);
-                return Ok(None);
-            }
+        let (hosts, watch, at_most) = match zk::take_slot(session, directory, &holder, slots, now_ms).await? {
+            Slots::Taken(slot) => return Ok(Ok(slot)),
             Slots::Full {
                 hosts,
                 watch,
@@ -325,8 +365,8 @@ impl Agent {
             true => String::new(),
             false => format!(": {}", listed(&hosts, NAMED_MAX)),
         };
-        Ok(Some(Hold {
-            why: format!("as many hosts as may deploy it now ({slots}){by}"),
+        Ok(Err(Hold {
+            why: format!("{why}{by}"),
             watch,
             at_most: at_most.unwrap_or(LOOK).min(LOOK),
         }))

@@ -50,6 +50,8 @@ pub struct AgentSettings {
     pub metrics: Option<SocketAddr>,
     /// What is written before the deploy command runs.
     pub files: Vec<FileSettings>,
+    /// Names of secrets besides the built-in ones, for masking what commands print.
+    pub secret_names: Vec<String>,
 }
 
 /// Where a host's agent can be found: all that a monitor needs.
@@ -101,7 +103,7 @@ impl AgentSettings {
     ///
     /// # Errors
     /// Nothing to deploy with, a host's name that no znode can have, a duration that is none, a wrong file.
-    pub(super) fn of(keys: &AgentKeys) -> Result<AgentSettings, Problem> {
+    pub(super) fn of(keys: &AgentKeys, secret_names: &[String]) -> Result<AgentSettings, Problem> {
         let HostSettings { host, run_directory } = HostSettings::of(keys)?;
         if keys.deploy.is_empty() && keys.file.is_empty() {
             return Err(
@@ -147,6 +149,7 @@ impl AgentSettings {
             )?,
             metrics: keys.metrics.as_deref().map(loopback).transpose()?,
             files,
+            secret_names: secret_names.to_vec(),
         })
     }
 }

@@ -10,9 +10,6 @@ use super::config::{FileKeys, FormatKey};
 use super::file_error::FileError;
 use super::problem::Problem;
 
-/// Permissions of a new file: the tree may hold passwords.
-const MODE: u32 = 0o640;
-
 /// A file that is made of the tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileSettings {
@@ -24,12 +21,13 @@ pub struct FileSettings {
     pub check: Vec<String>,
     /// What runs after the file has changed; may be empty.
     pub reload: Vec<String>,
-    /// Its permissions.
-    pub mode: u32,
+    /// Its permissions, if it is not to keep those that it has.
+    pub mode: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum FormatSetting {
+    Natural,
     Json,
     Properties,
     Env,
@@ -62,16 +60,14 @@ impl FileSettings {
             (Some(_), Some(_)) => {
                 return Err(wrong("names a `template`, and a format that has none".to_owned()));
             }
-            (None | Some(FormatKey::Json), None) => FormatSetting::Json,
+            (None, None) => FormatSetting::Natural,
+            (Some(FormatKey::Json), None) => FormatSetting::Json,
             (Some(FormatKey::Properties), None) => FormatSetting::Properties,
             (Some(FormatKey::Env), None) => FormatSetting::Env,
         };
-        let mode = match &keys.mode {
-            None => MODE,
-            Some(text) => u32::from_str_radix(text, 8)
-                .ok()
-                .filter(|mode| *mode <= 0o777)
-                .ok_or_else(|| wrong(format!("has the mode {}, not one such as \"0640\"", quoted(text))))?,
+        let mode = |text: &String| {
+            let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
+            mode.ok_or_else(|| wrong(format!("has the mode {}, not one such as \"0640\"", quoted(text))))
         };
         Ok(FileSettings {
             path: keys.path.clone(),
@@ -79,8 +75,13 @@ impl FileSettings {
             format,
             check: keys.check.clone(),
             reload: keys.reload.clone(),
-            mode,
+            mode: keys.mode.as_ref().map(mode).transpose()?,
         })
+    }
+
+    /// Returns its path; safe to print.
+    pub fn name(&self) -> String {
+        printable(&self.path.to_string_lossy()).into_owned()
     }
 
     /// Returns how the file is written; a template is read here, so that a changed one counts.
@@ -89,6 +90,7 @@ impl FileSettings {
     /// A template that can't be read, or has an error in it.
     pub fn format(&self) -> Result<Format, Problem> {
         Ok(match &self.format {
+            FormatSetting::Natural => Format::Natural,
             FormatSetting::Json => Format::Json,
             FormatSetting::Properties => Format::Properties,
             FormatSetting::Env => Format::Env,

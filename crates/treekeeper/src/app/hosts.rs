@@ -118,7 +118,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
             if by.is_some() {
                 zk::leave_rollout(session, host).await?;
                 if !is_there(session, host).await? {
-                    zk::free_slots_of(session, host).await?;
+                    zk::free_slots_of(session, host, None).await?;
                 }
             }
             Ok(true)
@@ -140,7 +140,7 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     }
     // Nobody has to wait for a deploy of it.
     let was_canary = zk::leave_rollout(session, host).await?;
-    zk::free_slots_of(session, host).await?;
+    zk::free_slots_of(session, host, None).await?;
     // The original's agents are not remembered, and can be canaries.
     match zk::forget_host(session, host).await? || was_canary {
         true => Ok(()),

@@ -295,7 +295,10 @@ impl Settings {
     /// # Errors
     /// A configuration without a deploy command, or with values that can't be used.
     pub fn agent(&self, original: Option<&Path>) -> Result<AgentSettings, Problem> {
-        AgentSettings::of(&agent::keys_with(&self.config.agent, original)?)
+        AgentSettings::of(
+            &agent::keys_with(&self.config.agent, original)?,
+            self.secret_names(),
+        )
     }
 
     /// Returns where this host's agent can be found; a configuration file of the original's agent overrides it.

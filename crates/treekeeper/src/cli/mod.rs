@@ -34,10 +34,6 @@ mod process_limits;
 mod progress_line;
 mod quick;
 mod reply;
-#[cfg_attr(
-    not(any(feature = "agent", feature = "serve")),
-    expect(dead_code, reason = "what serves uses all of it")
-)]
 mod runtime;
 mod say;
 mod server;

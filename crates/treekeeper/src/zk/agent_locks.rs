@@ -11,6 +11,8 @@ use super::session::Presence;
 use super::{Session, ZkError};
 
 const LOCKS: &str = "/agent-locks";
+/// Begins the name of a lock's directory of slots; the name of its queue begins with a comma.
+const HELD: &str = "held";
 const ROLES: &str = "/role-locks";
 /// What the candidates of a role begin with.
 const ROLE_PREFIX: &str = "lr-";
@@ -52,7 +54,7 @@ impl AgentLock {
         host: &str,
         machine: &str,
     ) -> Result<AgentLock, ZkError> {
-        let directory = format!("{LOCKS}/{}", of.as_str().replace('/', ","));
+        let directory = queue_of(of);
         for path in [LOCKS, &directory] {
             create(session, path, b"", CreateMode::Persistent).await?;
         }
@@ -73,6 +75,32 @@ impl AgentLock {
             queue: Kind::Shared,
             is_left: false,
         })
+    }
+
+    /// Releases what a killed agent has left in the queue of a path's lock, on the session that this one continues.
+    ///
+    /// # Errors
+    /// NoAuth, a lost session.
+    pub async fn release_left(session: &Session, of: &ZnodePath) -> Result<(), ZkError> {
+        let directory = queue_of(of);
+        for name in children(session, &directory).await? {
+            let lock = AgentLock {
+                directory: directory.clone(),
+                name,
+                queue: Kind::Shared,
+                is_left: true,
+            };
+            let stat = session.presence(&lock.path()).await?.stat();
+            if stat.is_some_and(|stat| stat.ephemeral_owner == session.id()) {
+                lock.release(session).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the directory of the slot that outlives the session of the holder of this path's lock.
+    pub fn slot_directory(of: &ZnodePath) -> ZnodePath {
+        ZnodePath::fixed(LOCKS).join(&format!("{HELD}{}", of.as_str().replace('/', ",")))
     }
 
     /// Queues for the lock of a role; returns `None` if nobody controls that role.
@@ -172,6 +200,20 @@ impl AgentLock {
     }
 }
 
+fn queue_of(path: &ZnodePath) -> String {
+    format!("{LOCKS}/{}", path.as_str().replace('/', ","))
+}
+
+/// Returns the directories of the slots of all locks, as far as they may be listed.
+pub(super) async fn slot_directories(session: &Session) -> Result<Vec<ZnodePath>, ZkError> {
+    let names = match children(session, LOCKS).await {
+        Err(ZkError::Denied { .. }) => Vec::new(),
+        names => names?,
+    };
+    let names = names.iter().filter(|name| name.starts_with(HELD));
+    Ok(names.map(|name| ZnodePath::fixed(LOCKS).join(name)).collect())
+}
+
 /// Returns the candidates of a role, first the holder.
 fn by_sequence(mut names: Vec<String>) -> Vec<String> {
     names.retain(|name| name.starts_with(ROLE_PREFIX));
@@ -208,7 +250,12 @@ async fn children(session: &Session, directory: &str) -> Result<Vec<String>, ZkE
 }
 
 /// Creates a node, or finds it there.
-async fn create(session: &Session, path: &str, data: &[u8], mode: CreateMode) -> Result<(), ZkError> {
+pub(super) async fn create(
+    session: &Session,
+    path: &str,
+    data: &[u8],
+    mode: CreateMode,
+) -> Result<(), ZkError> {
     let create = async || match session.client.create(path, data, &Acl::open(), mode).await {
         Err(Error::Server(ErrorCode::NodeExists)) => Ok(()),
         created => created.map(drop),

@@ -23,6 +23,11 @@ impl NodeWatch {
         drop(select_all(self.0.into_iter().map(|watch| Box::pin(changed(watch)))).await);
     }
 
+    /// Returns whether the servers report the changes, so that it does not poll.
+    pub fn is_set(&self) -> bool {
+        self.0.iter().all(Option::is_some)
+    }
+
     /// Returns what ends when one of the two does.
     pub fn or(mut self, other: NodeWatch) -> NodeWatch {
         self.0.extend(other.0);

@@ -1,6 +1,7 @@
 //! What an agent reads and holds before it deploys: the rollout, its canaries, and a slot.
 //!
-//! A slot is no ephemeral znode: a deploy runs on when its session ends.
+//! A slot is no ephemeral znode: a deploy runs on when its session ends. For the same reason the holder of an agent lock
+//! also takes the one slot of that lock.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode};
 
 use super::host_property::{TRIES_MAX, busy};
 use super::node_watch::{NodeWatch, watch_node};
-use super::{ReadMethod, Session, ZkError, observe};
+use super::{ReadMethod, Session, ZkError, agent_locks, observe};
 
 /// How long a host waits if others take every slot that is freed.
 const CROWD_PAUSE: Duration = Duration::from_millis(100);
@@ -22,7 +23,7 @@ const CROWD_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Slot {
     path: String,
-    version: i32,
+    holder: Holder,
 }
 
 /// What came of asking for a slot.
@@ -122,19 +123,25 @@ pub async fn write_host_at(session: &Session, path: &ZnodePath, data: &[u8]) -> 
     Ok(session.repeat("writing", text, write).await?.mtime)
 }
 
-/// Takes one of `slots` slots for a host; `now_ms` is the time by the server's clock.
+/// Takes one of `slots` slots below `directory` for a host; `now_ms` is the time by the server's clock.
 ///
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn take_slot(
     session: &Session,
+    directory: &ZnodePath,
     holder: &Holder,
     slots: usize,
     now_ms: i64,
 ) -> Result<Slots, ZkError> {
+    let text = directory.as_str();
     for _ in 0..TRIES_MAX {
-        let list = || session.client.get_children(SLOTS_PATH);
-        let names = match session.repeat("listing", SLOTS_PATH, list).await {
+        let list = || session.client.get_children(text);
+        let names = match session.repeat("listing", text, list).await {
+            Err(ZkError::NoNode(_)) if text != SLOTS_PATH => {
+                agent_locks::create(session, text, b"", CreateMode::Persistent).await?;
+                Vec::new()
+            }
             Err(ZkError::NoNode(_)) => {
                 // Where only the original syncs, nothing of treekeeper's is there.
                 for path in [OWN_PATH, SLOTS_PATH] {
@@ -145,23 +152,23 @@ pub async fn take_slot(
             names => names?,
         };
         if let Some(free) = slot::free(&names, slots) {
-            match write_slot(session, format!("{SLOTS_PATH}/{free}"), None, holder).await? {
+            match write_slot(session, format!("{text}/{free}"), None, holder).await? {
                 Some(slot) => return Ok(Slots::Taken(slot)),
                 None => continue,
             }
         }
-        let mut held = read_slots(session).await?;
+        let mut held = read_slots(session, directory).await?;
         // There may have been more of them.
         held.retain(|slot| slot.name.parse::<usize>().is_ok_and(|name| name < slots));
         if let Some(over) = held.iter().find(|slot| slot.left(now_ms).is_none()) {
-            let path = format!("{SLOTS_PATH}/{}", over.name);
+            let path = format!("{text}/{}", over.name);
             match write_slot(session, path, Some(over.data_version.0), holder).await? {
                 Some(slot) => return Ok(Slots::Taken(slot)),
                 None => continue,
             }
         }
         // Not all wait for the same one: a free slot would wake them all, for one to get it.
-        let watched = format!("{SLOTS_PATH}/{}", spread(&holder.host) % slots);
+        let watched = format!("{text}/{}", spread(&holder.host) % slots);
         if let (watch, true) = watch_node(session, &watched).await? {
             return Ok(Slots::Full {
                 at_most: held.iter().filter_map(|slot| slot.left(now_ms)).min(),
@@ -183,7 +190,11 @@ pub async fn take_slot(
 /// # Errors
 /// A lost session.
 pub async fn renew_slot(session: &Session, slot: &mut Slot, holder: &Holder) -> Result<bool, ZkError> {
-    let renewed = write_slot(session, slot.path.clone(), Some(slot.version), holder).await?;
+    let read = || version_of(session, slot);
+    let Some(version) = session.repeat("reading", &slot.path, read).await? else {
+        return Ok(false);
+    };
+    let renewed = write_slot(session, slot.path.clone(), Some(version), holder).await?;
     let is_held = renewed.is_some();
     if let Some(renewed) = renewed {
         *slot = renewed;
@@ -205,62 +216,79 @@ async fn write_slot(
             None => client
                 .create(&path, &data, &open, CreateMode::Persistent)
                 .await
-                .map(|_| 0),
-            Some(version) => client
-                .set_data(&path, &data, version)
-                .await
-                .map(|stat| stat.version),
+                .map(drop),
+            Some(version) => client.set_data(&path, &data, version).await.map(drop),
         };
         match written {
-            // The reply to an earlier try may have been lost: only this agent writes its host's name.
+            // The reply to an earlier try may have been lost: only this agent writes these data.
             Err(Error::Server(ErrorCode::NodeExists | ErrorCode::BadVersion)) => {
                 match client.get_data(&path).await {
-                    Ok((found, stat)) if found == data => Ok(Some(stat.version)),
-                    Ok(_) | Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
+                    Ok((found, _)) => Ok(found == data),
+                    Err(Error::Server(ErrorCode::NoNode)) => Ok(false),
                     Err(error) => Err(error),
                 }
             }
-            Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
-            written => written.map(Some),
+            Err(Error::Server(ErrorCode::NoNode)) => Ok(false),
+            written => written.map(|()| true),
         }
     };
-    let version = session.repeat("writing", &path, write).await?;
-    Ok(version.map(|version| Slot { path, version }))
+    let is_written = session.repeat("writing", &path, write).await?;
+    let holder = holder.clone();
+    Ok(is_written.then_some(Slot { path, holder }))
 }
 
-/// Frees a slot, unless its time was over and another host has it.
+/// Returns the data version of a slot that its holder still has. A version alone would not tell: a slot that is freed
+/// and taken again starts at 0.
+async fn version_of(session: &Session, slot: &Slot) -> Result<Option<i32>, Error> {
+    match session.client.get_data(&slot.path).await {
+        Ok((data, stat)) => Ok(Holder::new(&data)
+            .is(&slot.holder.host, Some(&slot.holder.at))
+            .then_some(stat.version)),
+        Err(Error::Server(ErrorCode::NoNode)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Frees a slot, unless its time was over and another agent has it.
 ///
 /// # Errors
 /// A lost session.
 pub async fn free_slot(session: &Session, slot: Slot) -> Result<(), ZkError> {
-    let path = slot.path.as_str();
-    let delete = async || match session.client.delete(path, slot.version).await {
-        Err(Error::Server(ErrorCode::NoNode | ErrorCode::BadVersion)) => Ok(()),
-        deleted => deleted,
+    let delete = async || {
+        let Some(version) = version_of(session, &slot).await? else {
+            return Ok(());
+        };
+        match session.client.delete(&slot.path, version).await {
+            Err(Error::Server(ErrorCode::NoNode | ErrorCode::BadVersion)) => Ok(()),
+            deleted => deleted,
+        }
     };
-    session.repeat("deleting", path, delete).await
+    session.repeat("deleting", &slot.path, delete).await
 }
 
-/// Frees the slots that a host has: its agent was killed, or has lost its session, and deploys nothing now.
+/// Frees the slots of a host that deploys nothing now, also those of agent locks; with `at`, only those of that agent.
 ///
 /// # Errors
 /// A lost session.
-pub async fn free_slots_of(session: &Session, host: &str) -> Result<(), ZkError> {
-    for held in read_slots(session).await? {
-        if held.holder.host == host {
-            let slot = Slot {
-                path: format!("{SLOTS_PATH}/{}", held.name),
-                version: held.data_version.0,
-            };
-            free_slot(session, slot).await?;
+pub async fn free_slots_of(session: &Session, host: &str, at: Option<&str>) -> Result<(), ZkError> {
+    let of_locks = agent_locks::slot_directories(session).await?;
+    for directory in of_locks.into_iter().chain([ZnodePath::fixed(SLOTS_PATH)]) {
+        for held in read_slots(session, &directory).await? {
+            if held.holder.is(host, at) {
+                let (path, holder) = (format!("{}/{}", directory.as_str(), held.name), held.holder);
+                free_slot(session, Slot { path, holder }).await?;
+            }
         }
     }
     Ok(())
 }
 
-async fn read_slots(session: &Session) -> Result<Vec<Held>, ZkError> {
-    let scope = Scope::new(vec![ZnodePath::fixed(SLOTS_PATH)], Vec::new());
-    Ok(slot::held(&observe(session, &scope, ReadMethod::Batched).await?))
+async fn read_slots(session: &Session, directory: &ZnodePath) -> Result<Vec<Held>, ZkError> {
+    let scope = Scope::new(vec![directory.clone()], Vec::new());
+    Ok(slot::held(
+        &observe(session, &scope, ReadMethod::Batched).await?,
+        directory,
+    ))
 }
 
 /// Returns a number that is another one for most hosts.

@@ -80,9 +80,17 @@ fn lines(content: &Content, key: impl Fn(&[&str]) -> String) -> Result<BTreeMap<
     let mut waiting = vec![(Vec::new(), content)];
     while let Some((names, content)) = waiting.pop() {
         let below = |name| [&names[..], &[name]].concat();
-        for (name, value) in &content.properties {
-            let key = key(&below(name.as_str()));
-            if lines.insert(key.clone(), text(value).into_owned()).is_some() {
+        let values = match content.text.as_ref().filter(|_| !names.is_empty()) {
+            Some(own) => vec![(key(&names), String::from_utf8_lossy(own))],
+            None => {
+                let properties = content.properties.iter();
+                properties
+                    .map(|(name, value)| (key(&below(name.as_str())), text(value)))
+                    .collect()
+            }
+        };
+        for (key, value) in values {
+            if lines.insert(key.clone(), value.into_owned()).is_some() {
                 return Err(Unfit::Twice(key));
             }
         }

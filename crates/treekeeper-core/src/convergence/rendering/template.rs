@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use minijinja::machinery::{Instruction, get_compiled_template};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value as Shown};
 
 use super::{Content, Unfit};
@@ -25,8 +26,6 @@ impl Template {
     /// # Errors
     /// The first error in it, with its line.
     pub fn parse(name: &str, text: &str) -> Result<Template, Unfit> {
-        let parsed = environment().template_from_named_str(name, text).map(drop);
-        parsed.map_err(|error| unfit(&error))?;
         check_names(name, text)?;
         Ok(Template {
             name: name.to_owned(),
@@ -40,28 +39,57 @@ impl Template {
     }
 }
 
-/// Fails if the template uses a filter, a test or a function that isn't there: that shows only when it is rendered, so it
-/// is, of nothing.
+/// Fails if the template has a syntax error, or uses an unknown filter, test, function or method in any branch.
 fn check_names(name: &str, text: &str) -> Result<(), Unfit> {
-    let mut lenient = environment();
-    lenient.set_undefined_behavior(UndefinedBehavior::Chainable);
-    let nothing = Shown::from(BTreeMap::<String, Shown>::new());
-    let is_of_a_name = |error: &Error| {
-        matches!(
-            error.kind(),
-            ErrorKind::UnknownFilter | ErrorKind::UnknownFunction | ErrorKind::UnknownTest
-        )
+    let environment = environment();
+    let template = environment
+        .template_from_named_str(name, text)
+        .map_err(|error| unfit(&error))?;
+    let instructions = &get_compiled_template(&template).instructions;
+    let fails_as = |expression: String, kind| {
+        let compiled = environment.compile_expression(&expression);
+        let value = compiled.and_then(|it| it.eval(Shown::from(BTreeMap::<String, Shown>::new())));
+        value.is_err_and(|error| error.kind() == kind)
     };
-    match lenient.render_named_str(name, text, nothing) {
-        Err(error) if is_of_a_name(&error) => Err(unfit(&error)),
-        _ => Ok(()),
+    for (instruction, index) in (0..).map_while(|index| Some((instructions.get(index)?, index))) {
+        let (what, used, is_unknown) = match *instruction {
+            Instruction::ApplyFilter(used, ..) => (
+                "filter",
+                used,
+                fails_as(format!("''|{used}"), ErrorKind::UnknownFilter),
+            ),
+            Instruction::PerformTest(used, ..) => (
+                "test",
+                used,
+                fails_as(format!("'' is {used}"), ErrorKind::UnknownTest),
+            ),
+            Instruction::CallFunction(used, _) if used != "loop" => (
+                "function",
+                used,
+                fails_as(format!("{used}()"), ErrorKind::UnknownFunction),
+            ),
+            // These two are methods of `loop`.
+            Instruction::CallMethod(used, _) if !matches!(used, "cycle" | "changed") => {
+                let lacks_it = |value| fails_as(format!("{value}.{used}()"), ErrorKind::UnknownMethod);
+                ("method", used, ["''", "[]", "{}"].into_iter().all(lacks_it))
+            }
+            _ => continue,
+        };
+        if is_unknown {
+            let line = instructions.get_line(index).unwrap_or(1);
+            return Err(Unfit::Template(format!(
+                "{name}:{line}: unknown {what}: {what} {used} is unknown"
+            )));
+        }
     }
+    Ok(())
 }
 
 fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_auto_escape_callback(|_| AutoEscape::None);
+    environment.set_unknown_method_callback(minijinja_contrib::pycompat::unknown_method_callback);
     environment.set_fuel(Some(STEPS_MAX));
     // It is what names the undefined variable.
     environment.set_debug(true);

@@ -1,7 +1,7 @@
 //! One subtree in every format, and what each can't hold.
 
 use super::*;
-use crate::convergence::content::{linked, property_links};
+use crate::convergence::content::{Subtree, linked, property_links};
 use crate::model::links::{Known, LinkError};
 use crate::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
 
@@ -37,7 +37,8 @@ fn content(nodes: &[(&str, &str)]) -> Content {
             linked => break linked.unwrap(),
         }
     };
-    Content::of(&tree, &from, &linked).unwrap()
+    let kept = serde_json::to_vec(&Subtree::of(&tree, &from, &linked).unwrap()).unwrap();
+    serde_json::from_slice::<Subtree>(&kept).unwrap().content()
 }
 
 const SHOP: &[(&str, &str)] = &[
@@ -83,9 +84,7 @@ fn one_subtree_in_every_format() {
           "size": 5
         }
       },
-      "note": {
-        "string_value": "raw"
-      }
+      "note": "raw"
     }
     "#);
     insta::assert_snapshot!(rendered(SHOP, &Format::Properties), @r#"
@@ -96,7 +95,7 @@ fn one_subtree_in_every_format() {
     max-size=10 MB
     name=Caf\u00e9 "$HOME"\n
     none=
-    note.string_value=raw
+    note=raw
     port=8080
     tags=["a",1.5]
     "#);
@@ -109,7 +108,7 @@ fn one_subtree_in_every_format() {
     NAME="Café \"\$HOME\"
     "
     NONE=""
-    NOTE_STRING_VALUE="raw"
+    NOTE="raw"
     PORT="8080"
     TAGS="[\"a\",1.5]"
     "#);
@@ -178,15 +177,65 @@ fn what_a_format_can_not_hold_is_an_error() {
 #[test]
 fn what_is_not_there_or_too_deep_has_no_content() {
     let at = |path: &str| ZnodePath::parse(path).unwrap();
-    let missing = Content::of(&tree(&[]), &at("/shop"), &Default::default());
+    let missing = Subtree::of(&tree(&[]), &at("/shop"), &Default::default());
     assert_eq!(missing.unwrap_err().to_string(), "there is no znode /shop");
     let deep: Vec<String> = (1..=101).map(|levels| "/a".repeat(levels)).collect();
     let deep: Vec<(&str, &str)> = deep.iter().map(|path| (path.as_str(), "")).collect();
-    let found = Content::of(&tree(&deep), &at("/a"), &Default::default());
+    let found = Subtree::of(&tree(&deep), &at("/a"), &Default::default());
     assert!(
         found
             .unwrap_err()
             .to_string()
             .ends_with("is more than 100 levels deep")
     );
+}
+
+#[test]
+fn a_znode_that_holds_a_text_is_that_text() {
+    let leaves = content(&[
+        ("/shop", ""),
+        ("/shop/server", ""),
+        ("/shop/server/port", "80"),
+        ("/shop/server/banner", ""),
+        ("/shop/none", "{}"),
+    ]);
+    let text = |content: &Content, format| String::from_utf8(render(content, &format).unwrap()).unwrap();
+    assert_eq!(
+        text(&leaves, Format::Properties),
+        "server.banner=\nserver.port=80\n"
+    );
+    assert_eq!(
+        text(&leaves, Format::Env),
+        "SERVER_BANNER=\"\"\nSERVER_PORT=\"80\"\n"
+    );
+    assert_eq!(
+        serde_json::from_str::<serde_json::Value>(&text(&leaves, Format::Natural)).unwrap(),
+        serde_json::json!({"none": {}, "server": {"banner": "", "port": "80"}})
+    );
+    assert_eq!(
+        text(&content(&[("/shop", "<a/>\r\n")]), Format::Natural),
+        "<a/>\r\n"
+    );
+    let mounted = "{\"z\": 1,  \"a\":2}\n";
+    assert_eq!(text(&content(&[("/shop", mounted)]), Format::Natural), mounted);
+    assert_eq!(
+        text(&content(&[("/shop", "{\"a\":2}")]), Format::Natural),
+        "{\n  \"a\": 2\n}\n"
+    );
+    let old = "{% for key, child in children.server.children.items() %}{{ key.upper() }}:{{ child.node.get('string_value', '-') }} {% endfor %}";
+    assert_eq!(
+        text(&leaves, Format::Template(Template::parse("t", old).unwrap())),
+        "BANNER:- PORT:80 "
+    );
+}
+
+#[test]
+fn an_unknown_name_is_found_in_every_branch() {
+    for used in ["x|shout", "x is loud", "shout(x)", "x.shout()"] {
+        let text = format!("{{% for x in node %}}\n{{{{ {used} }}}}{{% endfor %}}");
+        let error = Template::parse("t", &text).unwrap_err().to_string();
+        assert!(error.starts_with("t:2: unknown "), "{error}");
+    }
+    let known = "{% for x in range(2) %}{{ loop.cycle(1, 2) }}{{ x.split(',')|join is defined }}{{ x.keys() }}{% endfor %}";
+    Template::parse("t", known).unwrap();
 }

@@ -227,7 +227,7 @@ pub struct FileKeys {
     /// What runs after the file has changed.
     #[serde(default)]
     pub reload: Vec<String>,
-    /// Permissions in octal, such as `0640`.
+    /// Permissions in octal, such as `0640`; by default a file keeps those that it has.
     pub mode: Option<String>,
 }
 

@@ -3,19 +3,22 @@
 use std::time::Duration;
 
 use clap::Args;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::mpsc;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 
 use crate::agent::{self, Agent, Preview};
 use crate::app::Problem;
+use crate::app::agent::AgentSettings;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::original::OriginalArgs;
-use crate::cli::reply;
 use crate::cli::runtime::{block_on, block_on_to_the_end};
 use crate::cli::stdout::print_text;
+use crate::cli::{reply, say};
 use crate::zk::SessionOptions;
 
 /// How long a running deploy, the session and the run directory may take to be released.
@@ -26,6 +29,8 @@ const ENDING_MAX: Duration = Duration::from_secs(30);
 /// The command of [agent] in the configuration deploys: it gets the version in TREEKEEPER_VERSION, and as JSON on
 /// standard input. The host has a znode below /hosts as long as the agent runs, and the next sync waits until all hosts
 /// have the version. If the command fails, the host reports why, and no other host deploys that version (ALL STOP).
+///
+/// Files of [[agent.file]] are also repaired between deploys. SIGHUP makes the agent read its configuration again.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
     /// Deploy what is to be deployed now, and exit
@@ -62,10 +67,16 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
         return Ok(Exit::Done);
     }
     let interrupts = Interrupts::listen()?;
-    let agent = Agent::new(agent, connection)?;
+    let (reloaded, reloads) = mpsc::channel(1);
+    let agent = Agent::new(agent, connection)?.reloading(reloads);
     block_on_to_the_end(async |cancel| {
         end_by(interrupts, cancel.clone(), ENDING_MAX);
-        agent.run(options.once, &cancel).await
+        let signals = signal(SignalKind::hangup())
+            .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
+        tokio::select! {
+            ended = Box::pin(agent.run(options.once, &cancel)) => ended,
+            never = reload(signals, global, options, reloaded) => never,
+        }
     })?;
     if global.json {
         reply::print_ok(Nothing {})?;
@@ -73,16 +84,41 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
     Ok(Exit::Done)
 }
 
+/// Reads the configuration again at each SIGHUP, for ever. One that cannot be used changes nothing.
+async fn reload<T>(
+    mut signals: Signal,
+    global: &Global,
+    options: &AgentArgs,
+    reloaded: mpsc::Sender<Option<AgentSettings>>,
+) -> T {
+    while signals.recv().await.is_some() {
+        let read = global
+            .settings()
+            .and_then(|settings| settings.agent(options.original.file()));
+        let read = read.and_then(|settings| agent::check(&settings).map(|()| settings));
+        if let Err(problem) = &read {
+            say::warning(&format!(
+                "the configuration cannot be used, so the previous one stays: {problem}"
+            ));
+        }
+        let _ = reloaded.send(read.ok()).await;
+    }
+    std::future::pending().await
+}
+
 /// Returns what an agent would do, a line for each thing.
 fn as_text(preview: &Preview) -> String {
     let line = |what: &str, text: &str| format!("{what:<14}{}\n", printable(text));
     let runs = preview.runs.as_deref().unwrap_or("nothing yet");
     let mut text = line(&preview.host, &format!("runs {runs}"));
-    let Some(version) = &preview.deploys else {
-        let why = preview.held.unwrap_or("that is what it should run");
-        return text + &line("would deploy", &format!("nothing: {why}"));
-    };
-    text += &line("would deploy", version);
+    let why = preview.held.unwrap_or("that is what it should run");
+    text += &line(
+        "would deploy",
+        &preview
+            .deploys
+            .clone()
+            .unwrap_or_else(|| format!("nothing: {why}")),
+    );
     preview
         .writes
         .iter()

@@ -10,6 +10,8 @@ use treekeeper_core::operation::{Depth, Timestamp};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
+#[cfg(feature = "agent")]
+use crate::agent::wrong_file;
 use crate::app::session::on_session;
 use crate::app::{Problem, duration};
 use crate::cli::global::Global;
@@ -66,13 +68,15 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
                 warning: options.warning.as_secs_f64(),
                 critical: options.critical.as_secs_f64(),
             };
-            monitor::host(
-                &cluster,
-                &agent.host,
-                record.and_then(|text| Status::parse(&text)),
-                patience,
-                now,
-            )
+            let status = record.and_then(|text| Status::parse(&text));
+            let is_idle = status.as_ref().is_ok_and(|status| status.status == "done");
+            let found = monitor::host(&cluster, &agent.host, status, patience, now);
+            // A monitor needs no more of [agent] than the host and its run directory.
+            let whole = settings.agent(options.original.file()).ok().filter(|_| is_idle);
+            match whole.as_ref().and_then(wrong_file) {
+                Some(why) => found.with_wrong_file(&why),
+                None => found,
+            }
         }
     };
     match global.json {
@@ -95,4 +99,10 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
         Level::Warning => Exit::Error,
         Level::Critical => Exit::Differences,
     })
+}
+
+/// A program without the agent renders no files.
+#[cfg(not(feature = "agent"))]
+fn wrong_file(_: &crate::app::agent::AgentSettings) -> Option<String> {
+    None
 }

@@ -139,7 +139,10 @@ fn a_session_that_ends_during_a_deploy_loses_nothing() {
         });
         let session = owner(&scene, "web-1");
         expire(&scene, &web);
-        wait("the end of the session", || owner(&scene, "web-1") != session);
+        wait("the next session", || {
+            ![0, session].contains(&owner(&scene, "web-1"))
+        });
+        assert_eq!(host(&scene, "web-1")["state"], "deploying");
         web.file("go", "");
         wait("the report", || {
             host(&scene, "web-1")["version"] == 1 && host(&scene, "web-1")["state"] != "deploying"
@@ -171,12 +174,13 @@ fn an_agent_of_the_same_name_waits_for_a_deploy_whose_session_has_ended() {
     let machines = [0, 1].map(|_| configured(&scene, "web-1", &keys));
     let first = Foreground::start(&machines[0], &["agent"]);
     wait("the deploy", || scene.treekeeper.home().join("busy").exists());
-    expire(&scene, &machines[0]);
+    first.signal("-STOP");
     wait("the end of the session", || owner(&scene, "web-1") == 0);
     let second = Foreground::start(&machines[1], &["agent"]);
     wait("the other to wait", || {
         host(&scene, "web-1")["state"] == "waiting"
     });
+    first.signal("-CONT");
     scene.treekeeper.file("go", "");
     let version = scene.session.json("/hosts")["version"].clone();
     wait("the version", || host(&scene, "web-1")["version"] == version);
@@ -271,6 +275,89 @@ fn hosts_with_one_lock_deploy_one_at_a_time() {
         machine.finish().expect(0);
     }
     assert_eq!(scene.session.children("/agent-locks/,shop"), Vec::<String>::new());
+}
+
+#[test]
+fn a_lock_outlives_the_session_of_a_host_that_deploys() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let place = scene.treekeeper.home().display().to_string();
+    let script =
+        format!("mkdir {place}/busy && until test -e {place}/go; do sleep 0.05; done && rmdir {place}/busy");
+    let keys = format!("lock = '/shop'\ndeploy = ['/bin/sh', '-c', '{script}']");
+    let [one, two] = ["web-1", "web-2"].map(|name| configured(&scene, name, &keys));
+    let _first = Foreground::start(&one, &["agent"]);
+    wait("the deploy", || scene.treekeeper.home().join("busy").exists());
+    let mut second = Foreground::start_with_messages(&two, &["agent"]);
+    second.line_with("another host is first");
+    expire(&scene, &one);
+    second.line_with("a host with the same lock may still be deploying: web-1");
+    scene.treekeeper.file("go", "");
+    let version = scene.session.json("/hosts")["version"].clone();
+    wait("both", || {
+        ["web-1", "web-2"]
+            .iter()
+            .all(|name| host(&scene, name)["version"] == version)
+    });
+    wait("the release", || {
+        scene.session.children("/agent-locks/held,shop").is_empty()
+    });
+}
+
+#[test]
+fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let keys =
+        "lock = '/shop'\ndeploy = ['/bin/sh', '-c', 'test -e ../begun || { touch ../begun; sleep 60; }']";
+    let web = configured(&scene, "web-1", keys);
+    let killed = Foreground::start(&web, &["agent"]);
+    wait("the deploy", || web.home().join("begun").exists());
+    killed.signal("-KILL");
+    drop(killed);
+    let said = web.run(&["agent", "--once"]).expect(0).stderr;
+    assert!(
+        said.contains("its session continues") && !said.contains("waits"),
+        "{said}"
+    );
+}
+
+#[test]
+fn an_agent_frees_only_the_slots_that_it_took() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&scene, "web-1", "deploy = ['true']");
+    scene.session.create("/treekeeper/slots", b"{}");
+    let of_twin = br#"{"host":"web-1","at":"elsewhere:/run","seconds":600}"#;
+    scene.session.create("/treekeeper/slots/0", of_twin);
+    scene
+        .session
+        .create("/treekeeper/slots/1", br#"{"host":"web-1","seconds":600}"#);
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(scene.session.children("/treekeeper/slots"), ["0"]);
+    scene.said(&["hosts", "remove", "web-1"]);
+    assert!(scene.session.children("/treekeeper/slots").is_empty());
+}
+
+#[test]
+fn a_canary_that_is_away_with_all_others_still_goes_first() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let [canary, other] = ["canary", "other"].map(|name| configured(&scene, name, "deploy = ['true']"));
+    for machine in [&canary, &other] {
+        machine.run(&["agent", "--once"]).expect(0);
+    }
+    scene.configure("[hosts]\ncanary = ['canary']\n");
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.said(&["sync"]);
+    Foreground::start_with_messages(&other, &["agent"]).line_with("the canary canary deploys it first");
+}
+
+#[test]
+fn a_host_that_deploys_has_not_converged_on_the_version_that_it_replaces() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    let node = serde_json::json!({"version": version, "state": "deploying"});
+    scene.session.create("/hosts/web-1", node.to_string().as_bytes());
+    scene.treekeeper.run(&["status", "--exit-code"]).expect(4);
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    scene.treekeeper.run(&["sync"]).expect(4);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod against;
 mod agent;
 mod agent_crashes;
 mod agent_files;
+mod agent_repairs;
 mod ahead;
 mod ancestors;
 mod audit;

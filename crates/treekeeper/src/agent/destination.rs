@@ -1,0 +1,170 @@
+//! Where a rendered file goes: through symbolic links, into new directories, or into a file that is a mount point.
+
+use std::fs::{self, DirBuilder, File, Metadata, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, chown};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Access, access};
+use rustix::process::{getegid, geteuid, getgroups};
+
+use crate::app::private_file::NewFile;
+
+/// Marks files that have not taken their place yet.
+const MARK: &str = "treekeeper";
+/// Permissions of a new file: the tree may hold passwords.
+const NEW_MODE: u32 = 0o640;
+/// Symbolic links in a row that are followed, as by Linux.
+const LINKS_MAX: usize = 40;
+const SET_GROUP_ID: u32 = 0o2000;
+
+/// A place that this process can write, as far as that can be known in advance.
+pub struct Destination {
+    /// Without symbolic links.
+    pub path: PathBuf,
+    old: Option<Metadata>,
+    /// A mount point cannot be replaced, so it is overwritten.
+    is_mounted: bool,
+}
+
+/// A complete new file that has not taken its place yet.
+pub struct Staged {
+    pub file: NewFile,
+    /// The mount point that is to get its content.
+    copy_to: Option<File>,
+}
+
+impl Destination {
+    /// Returns the destination that a path leads to.
+    ///
+    /// # Errors
+    /// Something that is not a regular file, a place that cannot be written, an owner that cannot be kept.
+    pub fn of(path: &Path) -> io::Result<Destination> {
+        let path = resolved(path, LINKS_MAX)?;
+        let old = fs::metadata(&path).ok();
+        if old.as_ref().is_some_and(|old| !old.is_file()) {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        let is_mounted = old.is_some() && is_mount_point(&path);
+        if is_mounted {
+            access(&path, Access::WRITE_OK)?;
+        } else {
+            let directory = writable_directory(path.parent().unwrap_or(&path))?;
+            if old.as_ref().is_some_and(|old| !can_keep_owner(old, &directory)) {
+                return Err(io::Error::other(
+                    "this user cannot give a new file its owner and group",
+                ));
+            }
+        }
+        Ok(Destination {
+            path,
+            old,
+            is_mounted,
+        })
+    }
+
+    /// Writes the new file beside the old one, with its owner; for a mount point, in `spare`.
+    ///
+    /// # Errors
+    /// A full disk; a destination that has changed.
+    pub fn stage(&self, bytes: &[u8], mode: Option<u32>, spare: &Path) -> io::Result<Staged> {
+        let old_mode = self.old.as_ref().map(|old| old.mode() & 0o7777);
+        let mode = Permissions::from_mode(mode.or(old_mode).unwrap_or(NEW_MODE));
+        if self.is_mounted {
+            let copy_to = File::options().write(true).open(&self.path)?;
+            if old_mode != Some(mode.mode()) {
+                copy_to.set_permissions(mode)?;
+            }
+            let name = self.path.to_string_lossy().replace('/', ",");
+            let file = NewFile::write(&spare.join(name), MARK, bytes, 0o600)?;
+            return Ok(Staged {
+                file,
+                copy_to: Some(copy_to),
+            });
+        }
+        if let Some(directory) = self.path.parent() {
+            DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
+        }
+        let file = NewFile::write(&self.path, MARK, bytes, 0o600)?;
+        let (new, owner) = (fs::metadata(file.path())?, |file: &Metadata| {
+            (file.uid(), file.gid())
+        });
+        if let Some(old) = self.old.as_ref().filter(|old| owner(old) != owner(&new)) {
+            chown(file.path(), Some(old.uid()), Some(old.gid()))?;
+        }
+        fs::set_permissions(file.path(), mode)?;
+        Ok(Staged { file, copy_to: None })
+    }
+}
+
+impl Staged {
+    /// Replaces the old file.
+    ///
+    /// # Errors
+    /// A destination that has changed; for a mount point, a full disk.
+    pub fn take_place(self) -> io::Result<()> {
+        let Some(mut old) = self.copy_to else {
+            return self.file.take_place();
+        };
+        let bytes = fs::read(self.file.path())?;
+        old.write_all(&bytes)?;
+        old.set_len(bytes.len() as u64)?;
+        old.sync_all()
+    }
+}
+
+/// Returns the nearest existing directory at or above `path`, if this process may create entries in it.
+///
+/// # Errors
+/// A file in its place, missing permissions, a read-only file system.
+pub fn writable_directory(path: &Path) -> io::Result<Metadata> {
+    let existing = path
+        .ancestors()
+        .find(|path| path.exists())
+        .unwrap_or(Path::new("."));
+    let found = fs::metadata(existing)?;
+    if !found.is_dir() {
+        return Err(ErrorKind::NotADirectory.into());
+    }
+    access(existing, Access::WRITE_OK | Access::EXEC_OK)?;
+    Ok(found)
+}
+
+/// Returns a path without symbolic links; unlike `canonicalize`, also where its end does not exist.
+fn resolved(path: &Path, links_left: usize) -> io::Result<PathBuf> {
+    let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+        return fs::canonicalize(path);
+    };
+    let parent = resolved(parent, links_left)?;
+    match (fs::read_link(parent.join(name)), links_left.checked_sub(1)) {
+        (Err(_), _) => Ok(parent.join(name)),
+        (Ok(target), Some(left)) => resolved(&parent.join(target), left),
+        (Ok(_), None) => Err(io::Error::other("too many levels of symbolic links")),
+    }
+}
+
+fn is_mount_point(path: &Path) -> bool {
+    let escaped = |character| match character {
+        ' ' | '\t' | '\n' | '\\' => format!("\\{:03o}", u32::from(character)),
+        _ => character.to_string(),
+    };
+    let path: String = path.to_string_lossy().chars().map(escaped).collect();
+    let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
+    String::from_utf8_lossy(&mounts)
+        .lines()
+        .any(|mount| mount.split(' ').nth(4) == Some(&path))
+}
+
+fn can_keep_owner(old: &Metadata, directory: &Metadata) -> bool {
+    let inherits = directory.mode() & SET_GROUP_ID != 0 && directory.gid() == old.gid();
+    let mut groups = getgroups().unwrap_or_default().into_iter().chain([getegid()]);
+    let has_group = inherits || groups.any(|group| group.as_raw() == old.gid());
+    geteuid().is_root() || (geteuid().as_raw() == old.uid() && has_group) || may_change_owners()
+}
+
+/// Returns whether this process has `CAP_CHOWN`.
+fn may_change_owners() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
+    effective.is_some_and(|bits| u64::from_str_radix(bits.trim(), 16).is_ok_and(|bits| bits & 1 != 0))
+}

@@ -1,0 +1,125 @@
+//! The log of what commands print, bounded in size.
+//!
+//! It is a file and not a pipe, because a process that a command leaves running may print after the agent has ended. It is
+//! never renamed, so that such a process cannot write to a file that nobody trims.
+
+use std::fs::{File, Permissions};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::fs::{FallocateFlags, fallocate};
+use treekeeper_core::model::secret::{MASK, without_secrets};
+
+use crate::app::private_file::replace_with_mode;
+
+/// The file's name in the run directory.
+pub const OUTPUT: &str = "output.log";
+/// Commands print passwords.
+const MODE: u32 = 0o640;
+/// How much of its end is kept.
+const KEPT_BYTES: u64 = 1 << 20;
+/// How much of its end is reported after a failure.
+const TAIL_BYTES: usize = 4 * 1024;
+/// How often it is trimmed between commands.
+const TRIM_PAUSE: Duration = Duration::from_secs(1);
+
+/// The log, opened for one command.
+pub struct Output {
+    file: File,
+    /// Where this command's part begins.
+    begin: u64,
+}
+
+impl Output {
+    /// Opens the log; if it has grown, its end moves to `output.log.1`.
+    pub fn open(directory: &Path) -> io::Result<Output> {
+        let mut options = File::options();
+        let file = options
+            .create(true)
+            .read(true)
+            .append(true)
+            .mode(MODE)
+            .open(directory.join(OUTPUT))?;
+        let mut output = Output { file, begin: 0 };
+        if output.bytes() > KEPT_BYTES {
+            replace_with_mode(&directory.join(format!("{OUTPUT}.1")), &output.end(), MODE)?;
+            output.file.set_len(0)?;
+        }
+        output.begin = output.bytes();
+        Ok(output)
+    }
+
+    /// Returns standard output and standard error for a command.
+    pub fn handles(&self) -> io::Result<[File; 2]> {
+        Ok([self.file.try_clone()?, self.file.try_clone()?])
+    }
+
+    fn bytes(&self) -> u64 {
+        self.file.metadata().map_or(0, |file| file.len())
+    }
+
+    /// Frees the space of all but the end: the file keeps its length, and what is gone reads as zeros.
+    pub fn trim(&self) {
+        let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        let excess = self.bytes().saturating_sub(KEPT_BYTES);
+        if excess > 0 && fallocate(&self.file, hole, 0, excess).is_err() && excess > KEPT_BYTES {
+            // The file system has no holes.
+            let _ = self.file.set_len(0);
+        }
+    }
+
+    /// Replaces a trimmed log by its last lines, so that it reads as text again.
+    pub fn compact(mut self) {
+        self.begin = 0;
+        if self.bytes() > KEPT_BYTES {
+            let end = self.end();
+            let _ = self.file.set_len(0).and_then(|()| self.file.write_all(&end));
+        }
+    }
+
+    /// Returns the whole lines that are kept of what this command has printed.
+    fn end(&self) -> Vec<u8> {
+        let (mut file, mut bytes, length) = (&self.file, Vec::new(), self.bytes());
+        let begin = if self.begin <= length { self.begin } else { 0 };
+        let from = length.saturating_sub(KEPT_BYTES).max(begin);
+        if file.seek(SeekFrom::Start(from)).is_ok() {
+            let _ = file.take(KEPT_BYTES).read_to_end(&mut bytes);
+        }
+        if from > begin {
+            // Without its beginning, nothing tells whether the first line is a secret.
+            let end = bytes.iter().position(|byte| *byte == b'\n');
+            bytes.drain(..end.map_or(bytes.len(), |end| end + 1));
+        }
+        bytes
+    }
+
+    /// Returns the end of what this command has printed, masked before it is cut.
+    pub fn tail(&self, secret_names: &[String]) -> String {
+        let end = self.end();
+        let end = String::from_utf8_lossy(&end);
+        let masked = without_secrets(&end, secret_names, |_| MASK.to_owned());
+        let masked = masked.trim_end();
+        let from = (masked.len().saturating_sub(TAIL_BYTES)..).find(|at| masked.is_char_boundary(*at));
+        masked[from.unwrap_or_default()..].to_owned()
+    }
+}
+
+/// Closes the logs of an earlier release to others, and trims what left-over processes print, for ever.
+pub async fn keep_bounded(directory: PathBuf) {
+    let path = directory.join(OUTPUT);
+    for path in [&path, &directory.join(format!("{OUTPUT}.1"))] {
+        if let Ok(found) = path.metadata() {
+            let _ = std::fs::set_permissions(path, Permissions::from_mode(found.permissions().mode() & MODE));
+        }
+    }
+    loop {
+        if path.metadata().is_ok_and(|found| found.len() > KEPT_BYTES)
+            && let Ok(file) = File::options().append(true).open(&path)
+        {
+            Output { file, begin: 0 }.trim();
+        }
+        tokio::time::sleep(TRIM_PAUSE).await;
+    }
+}

@@ -1,0 +1,163 @@
+//! Keeps the rendered files right between deploys. A repair runs `check` and `reload`, and never raises ALL STOP.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::time::{Duration, Instant};
+
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::model::{DataVersion, Value};
+
+use super::command::{self, Failed};
+use super::run_directory::repair_error_in;
+use super::sources::{Sources, Unread};
+use super::{Agent, files};
+use crate::app::agent::AgentSettings;
+use crate::app::agent_file::FileSettings;
+use crate::progress::NOTE;
+use crate::zk::{Session, ZkError};
+
+/// How often the files are compared although nothing is known to have changed.
+const PERIOD: Duration = Duration::from_secs(120);
+
+/// What an agent knows of its files.
+pub(super) struct Upkeep {
+    pub sources: Sources,
+    /// When they are compared next.
+    due: Instant,
+    /// Why newer subtrees could not be read or kept.
+    unread: Option<String>,
+    /// Why the last repair has failed.
+    unrepaired: Option<String>,
+}
+
+impl Upkeep {
+    /// Returns that of a start: a comparison is due.
+    pub(super) fn new(sources: Sources) -> Upkeep {
+        Upkeep {
+            sources,
+            due: Instant::now(),
+            unread: None,
+            unrepaired: None,
+        }
+    }
+}
+
+impl Agent {
+    /// Takes the subtrees that treekeeper has changed without a new version, and those of files that are new. The host must
+    /// run the version that `/hosts` has at this data version.
+    pub(super) async fn refresh(&mut self, session: &Session, at: DataVersion) -> Result<(), ZkError> {
+        let read = self
+            .upkeep
+            .sources
+            .refreshed(session, (&self.hosts, at), &self.settings.files);
+        let taken = match read.await {
+            Ok(read) if read == self.upkeep.sources => Ok(()),
+            Ok(read) => read
+                .keep(self.directory.path())
+                .map(|()| self.upkeep = Upkeep::new(read)),
+            Err(Unread::Overtaken) => return Ok(()),
+            Err(Unread::Failed(failed)) => Err(failed),
+            Err(Unread::Session(error)) => return Err(error),
+        };
+        self.upkeep.unread = taken.err().map(|failed| failed.line());
+        Ok(())
+    }
+
+    /// Compares the files with the kept subtrees if it is time, and repairs them.
+    pub(super) async fn repair_if_due(&mut self, cancel: &CancellationToken) {
+        if self.upkeep.due <= Instant::now() {
+            self.upkeep.due = Instant::now() + PERIOD;
+            let repaired = self.repair(cancel).await;
+            self.upkeep.unrepaired = repaired
+                .err()
+                .filter(|_| !cancel.is_cancelled())
+                .map(|failed| failed.line());
+        }
+        let error = self.upkeep.unread.clone().or(self.upkeep.unrepaired.clone());
+        if let Some(why) = error.as_ref().filter(|_| error != self.record.repair_error) {
+            tracing::warn!(target: NOTE, "the files are not repaired: {why}");
+        }
+        self.note_repair(error);
+    }
+
+    /// Notes that a deploy has made the files right.
+    pub(super) fn note_installed(&mut self) {
+        (self.upkeep.unread, self.upkeep.unrepaired) = (None, None);
+        self.upkeep.due = Instant::now() + PERIOD;
+        self.note_repair(None);
+    }
+
+    fn note_repair(&mut self, error: Option<String>) {
+        self.directory.write_repair_error(error.as_deref());
+        self.record.repair_error = error;
+    }
+
+    async fn repair(&self, cancel: &CancellationToken) -> Result<(), Failed> {
+        let files = files::rendered(&self.settings.files, &self.upkeep.sources.subtrees)?;
+        let wrong = files.iter().filter(|file| file.differs());
+        let wrong: Vec<String> = wrong.map(|file| file.settings.name()).collect();
+        let directory = self.directory.path().to_owned();
+        // The reloads that a failed deploy has left are for the next deploy.
+        if wrong.is_empty() && (self.convergence.is_torn() || files::pending(&directory).is_empty()) {
+            return Ok(());
+        }
+        let order = self.order(self.convergence.own().unwrap_or(&Value::Null));
+        let cancel = cancel.clone();
+        let installed = tokio::task::spawn_blocking(move || {
+            let run = |words: &[String]| command::run(&order.with(words), &directory, &cancel);
+            files::install(&files, &directory, run, || Ok(()))
+        });
+        installed
+            .await
+            .unwrap_or_else(|error| Err(Failed::new(error.to_string())))?;
+        for name in wrong {
+            tracing::info!(target: NOTE, "repaired {name}");
+        }
+        Ok(())
+    }
+
+    /// Takes settings that were read again, except those that identify the agent, and has the files compared.
+    pub(super) fn reload(&mut self, settings: Option<AgentSettings>) {
+        self.upkeep.due = Instant::now();
+        let Some(new) = settings else {
+            return;
+        };
+        let old = self.settings.clone();
+        self.settings = AgentSettings {
+            host: old.host,
+            machine: old.machine,
+            role: old.role,
+            run_directory: old.run_directory,
+            session_timeout: old.session_timeout,
+            metrics: old.metrics,
+            ..new.clone()
+        };
+        tracing::info!(target: NOTE, "the configuration was read again");
+        if self.settings != new {
+            tracing::warn!(target: NOTE, "host, role, run_directory, session_timeout and metrics change only with a restart");
+        }
+    }
+}
+
+/// Returns what is wrong with the files of a host, as far as this user may see that; safe to print.
+pub fn wrong_file(settings: &AgentSettings) -> Option<String> {
+    if let Some(why) = repair_error_in(&settings.run_directory) {
+        return Some(format!("the files are not repaired: {why}"));
+    }
+    let error = |file: &FileSettings| fs::File::open(&file.path).err().map(|error| error.kind());
+    let is_absent = |file: &&FileSettings| !file.path.exists() && error(file) == Some(ErrorKind::NotFound);
+    if let Some(absent) = settings.files.iter().find(is_absent) {
+        return Some(format!("{} is missing", absent.name()));
+    }
+    let files = match files::rendered(&settings.files, &Sources::kept(&settings.run_directory).subtrees) {
+        Ok(files) => files,
+        Err(failed) => return Some(failed.line()),
+    };
+    let wrong = files
+        .iter()
+        .find(|file| file.differs() && !(file.settings.path.is_file() && error(&file.settings).is_some()))?;
+    Some(format!(
+        "{} differs from what it should be",
+        wrong.settings.name()
+    ))
+}

@@ -1,0 +1,214 @@
+//! `agent`: its files stay right between deploys, and are written as operators have them.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, symlink};
+
+use insta::assert_snapshot;
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+
+use super::machine::{configured, home, host, text, words};
+use super::scene::Scene;
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+const SHOP: &[(&str, &str)] = &[("shop.zk", "/shop\n  port = 80\n")];
+const ONE: &str = "\
+deploy = ['/bin/sh', '-c', 'echo deployed >> HOME/ran']
+[[agent.file]]
+path = 'HOME/shop.env'
+from = '/shop'
+format = 'env'
+check = ['/bin/sh', '-c', '! test -e HOME/refuse']
+reload = ['/bin/sh', '-c', 'echo reloaded >> HOME/ran']
+";
+const PORT_80: &str = "PORT=\"80\"\n";
+
+fn mode(web: &Treekeeper, name: &str) -> u32 {
+    fs::metadata(web.home().join(name))
+        .expect("a file")
+        .permissions()
+        .mode()
+        & 0o777
+}
+
+fn remove(web: &Treekeeper, name: &str) {
+    fs::remove_file(web.home().join(name)).expect("a file");
+}
+
+#[test]
+fn a_lost_file_comes_back_from_what_was_deployed() {
+    let scene = Scene::synced(SHOP);
+    let web = configured(&scene, "web-1", ONE);
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(mode(&web, "run/subtrees.json"), 0o600);
+    scene.session.set("/shop", br#"{"port":666}"#);
+    remove(&web, "shop.env");
+    assert_snapshot!(words(&scene, &web, &web.stdout(&["agent", "--dry-run"])), @"
+    web-1         runs <first>
+    would deploy  nothing: that is what it should run
+    would write   HOME/shop.env
+    would run     /bin/sh -c ! test -e HOME/refuse
+    would run     /bin/sh -c echo reloaded >> HOME/ran
+    ");
+    let said = web.run(&["agent", "--once"]).expect(0).stderr;
+    assert_eq!(words(&scene, &web, &said), "repaired HOME/shop.env\n");
+    assert_eq!(text(&web, "ran"), "reloaded\ndeployed\nreloaded\n");
+
+    // Under ALL STOP it takes no new data, and it needs no ZooKeeper.
+    scene.commit("second", &[("shop.zk", "/shop\n  port = 81\n")]);
+    scene.said(&["sync"]);
+    scene.said(&["stop"]);
+    web.file("shop.env", "edited");
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(text(&web, "shop.env"), PORT_80);
+    remove(&web, "shop.env");
+    let keys = format!("[limits]\nconnect_timeout = '1s'\n[agent]\nrun_directory = 'HOME/run'\n{ONE}");
+    web.configure(&keys.replace("HOME", &home(&web)));
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    web.run(&["agent", "--once", "-z", &silent.local_addr().unwrap().to_string()])
+        .expect(1);
+    assert_eq!(text(&web, "shop.env"), PORT_80);
+}
+
+#[test]
+fn a_repair_of_the_tree_reaches_the_files() {
+    let scene = Scene::synced(SHOP);
+    scene.session.set("/shop", br#"{"port":666}"#);
+    let web = configured(&scene, "web-1", ONE);
+    let _agent = Foreground::start(&web, &["agent"]);
+    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    assert!(text(&web, "shop.env").contains("666"));
+    scene.said(&["sync", "--repair"]);
+    wait("the reload", || {
+        text(&web, "ran") == "reloaded\ndeployed\nreloaded\n"
+    });
+    assert_eq!(text(&web, "shop.env"), PORT_80);
+}
+
+#[test]
+fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
+    let scene = Scene::synced(SHOP);
+    let web = configured(&scene, "web-1", ONE);
+    let mut agent = Foreground::start_with_messages(&web, &["agent"]);
+    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    let monitor = |status| words(&scene, &web, &web.run(&["monitor"]).expect(status).stdout);
+    web.file("shop.env", "edited");
+    assert_eq!(
+        monitor(1),
+        "<first>; HOME/shop.env differs from what it should be\n"
+    );
+
+    web.file("refuse", "");
+    agent.signal("-HUP");
+    wait("the report", || host(&scene, "web-1")["repair_error"].is_string());
+    assert!(monitor(1).contains("not repaired: HOME/shop.env is refused"));
+    assert_ne!(scene.session.json("/hosts")["version"], Value::Null);
+
+    remove(&web, "refuse");
+    web.configure("nonsense");
+    agent.signal("-HUP");
+    agent.line_with("the previous one stays");
+    wait("the repair", || host(&scene, "web-1")["repair_error"].is_null());
+    assert_eq!(text(&web, "shop.env"), PORT_80);
+
+    let keys = "[agent]\nhost = 'web-1'\nrun_directory = 'HOME/run'\n[[agent.file]]\npath = 'HOME/new'\nfrom = '/shop'\nformat = 'env'\n";
+    web.configure(&keys.replace("HOME", &home(&web)));
+    agent.signal("-HUP");
+    wait("the new file", || text(&web, "new") == PORT_80);
+    assert_eq!(monitor(0), "<first>\n");
+}
+
+#[test]
+fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
+    let scene = Scene::synced(SHOP);
+    let file = |path: &str, name: &str| {
+        format!(
+            "[[agent.file]]\npath = 'HOME/{path}'\nfrom = '/shop'\nformat = 'env'\nreload = ['/bin/sh', '-c', 'echo {name} $0 >> HOME/ran', '{{path}}']\n"
+        )
+    };
+    let keys = [
+        file("link", "z"),
+        file("dangling", "y"),
+        file("new/deep/file", "x"),
+    ]
+    .concat();
+    let web = configured(&scene, "web-1", &keys);
+    fs::set_permissions(web.file("target", "old"), Permissions::from_mode(0o604)).unwrap();
+    symlink("target", web.home().join("link")).unwrap();
+    symlink("later/target", web.home().join("dangling")).unwrap();
+    web.run(&["agent", "--once"]).expect(0);
+    assert_eq!(
+        ["target", "later/target", "new/deep/file"].map(|name| text(&web, name)),
+        [PORT_80; 3]
+    );
+    assert!(web.home().join("link").is_symlink());
+    assert_eq!(
+        ["target", "new/deep/file", "run/output.log"].map(|name| mode(&web, name)),
+        [0o604, 0o640, 0o640]
+    );
+    assert_eq!(
+        words(&scene, &web, &text(&web, "ran")),
+        "z HOME/link\ny HOME/dangling\nx HOME/new/deep/file\n"
+    );
+}
+
+#[test]
+fn a_place_or_a_script_that_cannot_work_fails_the_check() {
+    let scene = Scene::synced(SHOP);
+    let said = |keys: &str| {
+        let web = configured(&scene, "web-1", keys);
+        fs::set_permissions(web.file("script", "#!/bin/sh\r\n"), Permissions::from_mode(0o755)).unwrap();
+        fs::create_dir(web.home().join("directory")).unwrap();
+        symlink("circle", web.home().join("circle")).unwrap();
+        symlink("script", web.home().join("link")).unwrap();
+        let said = web.run(&["agent", "--check"]).expect(1).stderr;
+        words(&scene, &web, said.lines().next().unwrap())
+    };
+    let file = |path: &str| format!("[[agent.file]]\npath = 'HOME/{path}'\nfrom = '/shop'\n");
+    let keys = [
+        file("directory"),
+        file("script/below"),
+        file("circle"),
+        file("script") + &file("link"),
+        "deploy = ['HOME/script']".to_owned(),
+    ];
+    assert_snapshot!(keys.map(|keys| said(&keys)).join("\n"), @r#"
+    error[TK1110]: cannot write HOME/directory: it is not a regular file
+    error[TK1110]: cannot write HOME/script/below: not a directory
+    error[TK1110]: cannot write HOME/circle: too many levels of symbolic links
+    error[TK1110]: two [[agent.file]] write HOME/link
+    error[TK1110]: [agent] names the command HOME/script, whose interpreter "/bin/sh\r" is not there
+    "#);
+}
+
+#[test]
+fn what_a_deploy_leaves_running_fills_no_disk() {
+    let scene = Scene::synced(SHOP);
+    let script = "(until test -e HOME/go; do test -e HOME/run || exit; sleep 0.1; done; yes | head -c 30000000; touch HOME/printed) &";
+    let web = configured(
+        &scene,
+        "web-1",
+        &format!("deploy = ['/bin/sh', '-c', '{script}']"),
+    );
+    let _agent = Foreground::start(&web, &["agent"]);
+    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    web.file("go", "");
+    wait("the output", || web.home().join("printed").exists());
+    let blocks =
+        || std::os::unix::fs::MetadataExt::blocks(&fs::metadata(web.home().join("run/output.log")).unwrap());
+    wait("the trim", || blocks() * 512 <= 2 << 20);
+}
+
+#[test]
+fn an_agent_waits_for_the_first_sync() {
+    let scene = Scene::new();
+    let web = configured(&scene, "web-1", "deploy = ['true']");
+    let said = web.run(&["agent", "--once"]).expect(0).stderr;
+    assert_eq!(said, "nothing was deployed: /hosts names no commit yet\n");
+    let mut agent = Foreground::start_with_messages(&web, &["agent"]);
+    agent.line_with("waiting for the first sync");
+    scene.commit("first", SHOP);
+    scene.said(&["sync"]);
+    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+}

@@ -110,6 +110,22 @@ tests:
             value: 1
           - labels: '{alertname="TreekeeperStalled"}'
             value: 1
+  - name: the state is unknown only if no replica can read the cluster
+    interval: 1m
+    input_series:
+      - series: treekeeper_state{instance="a",treekeeper_state="unknown"}
+        values: 1x30
+      - series: treekeeper_state{instance="b",treekeeper_state="unknown"}
+        values: 0x15 1x14
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="TreekeeperStateUnknown",alertstate="firing"}) or vector(0)
+        eval_time: 14m
+        exp_samples:
+          - value: 0
+      - expr: count(ALERTS{alertname="TreekeeperStateUnknown",alertstate="firing"}) or vector(0)
+        eval_time: 25m
+        exp_samples:
+          - value: 1
   - name: a stopped cluster asks git for nothing
     interval: 1m
     input_series:

@@ -40,20 +40,21 @@ impl Agent {
         session: &Session,
         once: bool,
         cancel: &CancellationToken,
-    ) -> Result<bool, ZkError> {
+    ) -> Result<bool, Broken> {
+        let why = format!("{} names no commit yet", printable(self.hosts.as_str()));
         let mut is_said = false;
         while !cancel.is_cancelled() && self.is_unsynced(session).await? {
-            if !std::mem::replace(&mut is_said, true) {
-                let what = if once {
-                    "nothing was deployed"
-                } else {
-                    "waiting for the first sync"
-                };
-                tracing::info!(target: NOTE, "{what}: {} names no commit yet", printable(self.hosts.as_str()));
-                service_manager::status(what);
-            }
             if once {
-                return Ok(false);
+                if zk::watch_hosts(session, &self.hosts).await?.0.is_some() {
+                    // Servers that refuse the host's node are the more useful error.
+                    self.report(session, cancel).await?;
+                }
+                let problem = Problem::error(format!("nothing was deployed: {why}"));
+                return Err(problem.with_hint("run `treekeeper sync` first").into());
+            }
+            if !std::mem::replace(&mut is_said, true) {
+                tracing::info!(target: NOTE, "waiting for the first sync: {why}");
+                service_manager::status("waiting for the first sync");
             }
             let watch = zk::watch_host(session, &self.hosts).await?;
             // It may have been written before the watch was set.

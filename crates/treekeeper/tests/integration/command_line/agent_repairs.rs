@@ -204,8 +204,11 @@ fn what_a_deploy_leaves_running_fills_no_disk() {
 fn an_agent_waits_for_the_first_sync() {
     let scene = Scene::new();
     let web = configured(&scene, "web-1", "deploy = ['true']");
-    let said = web.run(&["agent", "--once"]).expect(0).stderr;
-    assert_eq!(said, "nothing was deployed: /hosts names no commit yet\n");
+    let said = web.run(&["agent", "--once"]).expect(1).stderr;
+    assert!(
+        said.contains("nothing was deployed: /hosts names no commit yet"),
+        "{said}"
+    );
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
     agent.line_with("waiting for the first sync");
     scene.commit("first", SHOP);

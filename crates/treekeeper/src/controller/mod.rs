@@ -93,6 +93,8 @@ pub struct Daemon {
     unlisted_roots: Vec<String>,
     /// What was healed; a new leader reads first what the one before has left.
     heals: Option<Heals>,
+    /// The session that last took part in the election.
+    candidate: Option<i64>,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// What waits for the leader, which this replica is.
@@ -164,6 +166,7 @@ impl Daemon {
             synced: None,
             unlisted_roots: Vec::new(),
             heals: None,
+            candidate: None,
             drifted: Arc::default(),
             orders: VecDeque::new(),
             aborts,

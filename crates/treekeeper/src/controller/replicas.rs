@@ -27,6 +27,10 @@ impl Daemon {
             self.syncer.actor,
             std::process::id()
         );
+        if self.candidate.replace(session.id()) != Some(session.id()) {
+            // Another daemon may have led meanwhile, also if the session was replaced within an operation.
+            self.heals = None;
+        }
         let elected = match zk::elect(session, data.as_bytes()).await {
             // Whoever may only read never leads.
             Err(ZkError::Denied { .. }) => {

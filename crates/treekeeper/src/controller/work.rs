@@ -125,8 +125,6 @@ impl Daemon {
         let opened = cancel.run_until_cancelled(Link::open(self.syncer.access())).await;
         let link = opened.ok_or_else(Failure::interrupted)??;
         self.measures.connected();
-        // Another daemon may have led meanwhile.
-        self.heals = None;
         Ok(link.remembering())
     }
 

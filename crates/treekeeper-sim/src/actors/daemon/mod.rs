@@ -24,6 +24,7 @@ use crate::process::Session;
 use crate::repository::Mirror;
 use crate::sabotage::Bug;
 use crate::time::{DAEMON_SECOND, DAEMON_SPEED, MILLISECOND, Micros, SECOND};
+use crate::world::ClientId;
 use crate::world::{News, Watch};
 use replicas::is_call;
 
@@ -50,6 +51,8 @@ struct Daemon<'a> {
     reconciler: Reconciler,
     /// What was healed; a new leader reads first what the one before has left.
     heals: Option<Heals>,
+    /// The session that last took part in the election.
+    candidate: Option<ClientId>,
     known: Known,
     /// A moment up to which the running work has accounted for every write to the tree.
     accounted_at: Option<String>,
@@ -103,6 +106,7 @@ pub async fn daemon(scene: Rc<Scene>, lock: LockStyle) {
             started: world.now(),
             reconciler: Reconciler::new(schedule, world.below(u64::MAX), Moment::ZERO),
             heals: None,
+            candidate: None,
             known: Known::default(),
             accounted_at: None,
             compared: None,

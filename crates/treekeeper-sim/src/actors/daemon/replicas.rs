@@ -25,8 +25,6 @@ impl Daemon<'_> {
     pub(super) async fn join(&mut self) {
         let access = access(self.scene, Who::OtherClient, !self.scene.is_calm.get());
         self.session = Session::open(&access).await.ok();
-        // Another daemon may have led meanwhile.
-        self.heals = None;
         self.session.iter().for_each(Session::remember);
     }
 
@@ -47,6 +45,10 @@ impl Daemon<'_> {
             .world
             .with_checker(|checker| checker.daemon_attends(id));
         let session = self.lend()?;
+        if self.candidate.replace(session.client) != Some(session.client) {
+            // Another daemon may have led meanwhile.
+            self.heals = None;
+        }
         let elected = elect(&session).await;
         let hooked = match elected {
             Some(Role::Leader) => take_request(&session).await,

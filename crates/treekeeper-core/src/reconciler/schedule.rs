@@ -1,10 +1,10 @@
-//! What a daemon is configured to do by itself, and what people hold.
+//! The schedule of a daemon: its automatic work, its role, and the holds that suspend that work.
 
 use std::time::Duration;
 
 use super::pace::Moment;
 
-/// What the daemon does by itself, and how often.
+/// The automatic work of the daemon, and its intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// Whether new commits are deployed or only planned.
@@ -44,7 +44,7 @@ pub enum Syncing {
 /// What happens to changes that others make to the tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Drift {
-    /// Nobody looks for them.
+    /// Drift is not detected.
     Off,
     /// They are reported.
     #[default]
@@ -53,7 +53,7 @@ pub enum Drift {
     Heal,
 }
 
-/// What a replica may do.
+/// The role of a replica in the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// It deploys, heals and carries out orders.

@@ -26,7 +26,7 @@ pub struct AuditEntry {
     pub by: String,
     /// Its kind, such as `stop`.
     pub action: String,
-    /// What was requested, with every override.
+    /// A description of the request, including its overrides.
     pub request: String,
     pub reason: Option<String>,
     pub state: ActionState,
@@ -38,7 +38,7 @@ pub struct AuditEntry {
     pub exit_code: Option<u8>,
     /// The commit that it deployed, or tried to.
     pub commit: Option<String>,
-    /// What the local command prints.
+    /// The messages that the local command would print.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<Message>,
 }

@@ -131,9 +131,9 @@ pub struct DaemonReport {
     pub holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
     pub failed_deploy: Option<FailedDeployReport>,
-    /// What the daemon has tried and could not do, besides deploying.
+    /// Current failures other than those of a deployment, such as a failing fetch.
     pub problems: Vec<String>,
-    /// What has kept it busy for a while.
+    /// The work in progress, once it has run for five seconds.
     pub busy: Option<Busy>,
     /// Whether ALL STOP was set at the last reading, whatever `state` is now.
     #[serde(skip)]

@@ -221,6 +221,7 @@ impl Cluster {
                 std::thread::sleep(self.course);
                 host.fill_disk(false);
             }
+            Mishap::ExpiredInCommand => self.expire_in_command(),
             Mishap::Twin => self.start_twin(),
             Mishap::Paused => self.pause(),
             Mishap::Overtaken => {
@@ -239,6 +240,25 @@ impl Cluster {
             _ => {}
         }
         is_before
+    }
+
+    /// Ends the session of a host whose command runs: it has to come back, as deploying, before the command ends.
+    fn expire_in_command(&mut self) {
+        let version = Some(self.version.to_string());
+        self.expect("the command", |cluster| {
+            cluster.hosts[0].record("waiting").last() == version.as_ref()
+        });
+        let owner = |cluster: &mut Cluster| {
+            let node = cluster.client.get(&format!("{HOSTS}/{}", NAMES[0]));
+            let (data, stat) = node.expect("the server runs")?;
+            (*decode(&data)?.get("state")? == "deploying").then_some(stat.ephemeral_owner)
+        };
+        let before = owner(self);
+        self.hosts[0].expire(&self.server);
+        self.expect("the deploying host to come back", |cluster| {
+            owner(cluster).is_some_and(|now| Some(now) != before)
+        });
+        self.hosts[0].go();
     }
 
     /// Starts an agent of the same name on another machine, which has to refuse as long as the first one lives.

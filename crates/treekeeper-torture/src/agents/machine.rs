@@ -40,6 +40,7 @@ prints) head -c 1000000000 /dev/zero ;;
 signal) kill -ABRT $$ ;;
 fails) echo no room left >&2; exit 3 ;;
 waits) echo "$version" >>"$1/waiting"; until test -e "$1/go"; do sleep 0.02; done; echo "$version" >>"$1/failed"; exit 3 ;;
+holds) echo "$version" >>"$1/waiting"; until test -e "$1/go"; do sleep 0.02; done ;;
 esac
 sleep 0.05
 echo "$version" >>"$1/done"

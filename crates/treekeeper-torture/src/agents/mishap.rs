@@ -19,6 +19,8 @@ pub enum Mishap {
     Cut(usize, Fate),
     /// Its session ends.
     Expired,
+    /// Its session ends while its command runs.
+    ExpiredInCommand,
     /// No server can be reached for longer than the session lasts.
     Away,
     /// Nothing can be written to files.
@@ -48,6 +50,8 @@ pub enum Habit {
     Fails,
     /// It fails once there is a file `go`.
     FailsLater,
+    /// It succeeds once there is a file `go`.
+    SucceedsLater,
 }
 
 impl Habit {
@@ -62,6 +66,7 @@ impl Habit {
             Habit::EndsByASignal => "signal",
             Habit::Fails => "fails",
             Habit::FailsLater => "waits",
+            Habit::SucceedsLater => "holds",
         }
     }
 }
@@ -82,7 +87,8 @@ impl Mishap {
         match number % 20 {
             0 => Mishap::KilledAtFrame(frame, Fate::Before),
             1 => Mishap::KilledAtFrame(frame, Fate::After),
-            2 | 3 => Mishap::Killed,
+            2 => Mishap::Killed,
+            3 => Mishap::ExpiredInCommand,
             4 => Mishap::Rebooted { is_kept: true },
             5 => Mishap::Rebooted { is_kept: false },
             6 | 7 => Mishap::Cut(frame, random.pick(&fates)),
@@ -106,6 +112,7 @@ impl Mishap {
         match self {
             Mishap::Command(habit) => habit,
             Mishap::Overtaken => Habit::FailsLater,
+            Mishap::ExpiredInCommand => Habit::SucceedsLater,
             _ => Habit::Good,
         }
     }

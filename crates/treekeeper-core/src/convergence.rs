@@ -12,7 +12,14 @@ pub mod slot;
 use jiff::Timestamp;
 
 use crate::model::cluster::HostsNode;
-use crate::model::{ClusterVersion, DataVersion, Properties, Text, Value, encode};
+use crate::model::secret::masked_text;
+use crate::model::{ClusterVersion, DataVersion, Properties, Text, Value, encode, printable};
+use monitor::Status;
+
+/// The status while a deploy has to wait: nothing of the version is there yet.
+pub const WAITING: &str = "waiting";
+/// The status while files are written and commands run.
+pub const DEPLOYING: &str = "deploying";
 
 /// What an agent does next.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,6 +90,16 @@ impl Convergence {
         }
     }
 
+    /// Returns what is known after a start, from the run directory's version and status.
+    pub fn restored(own: Option<Value>, status: &str) -> Convergence {
+        let is_torn = Status::parse(status).is_ok_and(|said| !matches!(&*said.status, "done" | WAITING));
+        Convergence {
+            own,
+            is_torn,
+            failed: None,
+        }
+    }
+
     /// Returns the version that runs here.
     pub fn own(&self) -> Option<&Value> {
         self.own.as_ref()
@@ -147,6 +164,51 @@ impl Convergence {
             failed.unstopped = None;
         }
     }
+}
+
+/// Why a command has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failed {
+    pub message: String,
+    /// The end of what it printed, masked.
+    pub tail: String,
+}
+
+impl Failed {
+    /// Returns a failure of no command.
+    pub fn new(message: impl Into<String>) -> Failed {
+        Failed {
+            message: masked_text(&message.into()),
+            tail: String::new(),
+        }
+    }
+
+    /// Returns the same as the reason for something else.
+    pub fn about(self, what: &str) -> Failed {
+        Failed {
+            message: format!("{what}: {}", self.message),
+            ..self
+        }
+    }
+
+    /// Returns it in one line: how it ended, and the last line that the command printed; safe to print.
+    pub fn line(&self) -> String {
+        let said = self.tail.lines().next_back();
+        let said = said.map(|line| format!(": {}", printable(line)));
+        format!("{}{}", printable(&self.message), said.unwrap_or_default())
+    }
+}
+
+/// Returns whether a status says that this version is being deployed.
+pub fn says_deploying(status: &str, version: &Value) -> bool {
+    let said = Status::parse(status);
+    said.is_ok_and(|said| said.version == status_word(version) && said.status == DEPLOYING)
+}
+
+/// Returns a version as one word, for the status file.
+pub fn status_word(version: &Value) -> String {
+    let version = ClusterVersion::from_value(version).to_string();
+    version.replace(char::is_whitespace, "_")
 }
 
 /// What the host's node says.

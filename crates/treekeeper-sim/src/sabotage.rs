@@ -8,8 +8,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use memkeeper::database::Write;
-use treekeeper_core::exchange::{Ask, Heard, Multi, NewNode, Stat};
-use treekeeper_core::model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_core::exchange::{Ask, Found, Heard, Kind, Mode, Multi, NewNode, Stat};
+use treekeeper_core::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
 use treekeeper_core::model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
 use treekeeper_core::operation::{Op, Transaction};
 
@@ -104,53 +104,24 @@ pub enum Bug {
     BackupNotAwaited,
     /// A sync that was to keep drift overwrites it.
     DriftOverwritten,
-}
-
-impl Bug {
-    /// Every bug; each must be found.
-    pub const ALL: [Bug; 41] = [
-        Bug::NoFence,
-        Bug::NoHostsCheck,
-        Bug::VersionFirst,
-        Bug::NoMarker,
-        Bug::AnyVersion,
-        Bug::DeletesFromTheRoot,
-        Bug::ReleaseSkipped,
-        Bug::StopOverwritten,
-        Bug::ConvergenceOutsideTheLock,
-        Bug::HistoryOutsideTheLock,
-        Bug::ReplanWithoutReading,
-        Bug::EphemeralsForgotten,
-        Bug::LostReplyIsSuccess,
-        Bug::RejectionIgnored,
-        Bug::StateUnchained,
-        Bug::EverythingRewritten,
-        Bug::SizesHalved,
-        Bug::BlindRetry,
-        Bug::OwnerIgnored,
-        Bug::SecondSession,
-        Bug::WallClockDeadline,
-        Bug::StopNoteForgotten,
-        Bug::HastyStop,
-        Bug::TakesOverUnasked,
-        Bug::VersionBelieved,
-        Bug::BudgetForgotten,
-        Bug::TakeOverForgotten,
-        Bug::DataRemembered,
-        Bug::HookForgotten,
-        Bug::WaitsForHostsAlone,
-        Bug::HealsForEver,
-        Bug::HealsNotInherited,
-        Bug::OvertakenRetried,
-        Bug::StaleStatus,
-        Bug::InSyncUnverified,
-        Bug::OldLockKept,
-        Bug::TwoLeaders,
-        Bug::TreeKept,
-        Bug::ReportsDropped,
-        Bug::BackupNotAwaited,
-        Bug::DriftOverwritten,
-    ];
+    /// An agent holds a `lock` only as long as its session.
+    LockEndsWithSession,
+    /// The candidates of a role are ephemeral.
+    RoleEndsWithSession,
+    /// The slots of `max_parallel` are ephemeral.
+    SlotEndsWithSession,
+    /// An agent takes the slot of another agent with its name for its own.
+    TwinsSlotFreed,
+    /// An agent does not see that another one with its name is deploying.
+    TwinIgnored,
+    /// An agent releases its locks while the command of its killed predecessor runs on.
+    LeftoverRuns,
+    /// A sync knows no canary that has no session.
+    AbsentCanarySkipped,
+    /// An agent whose session ends during a deploy registers again only afterwards.
+    AwayWhileDeploying,
+    /// A host's node does not say that it is deploying.
+    DeployUnreported,
 }
 
 /// Alters messages between exchanges and the world.
@@ -184,13 +155,44 @@ impl Tampering {
             {
                 Err(Heard::Lost("the bug".to_owned()))
             }
+            (Some(bug), Ask::Create(NewNode::Other(path, data, kind))) => {
+                let kind = match (bug, path.as_str()) {
+                    (Bug::LockEndsWithSession, path)
+                        if path.starts_with("/agent-locks/held") && path.ends_with("/0") =>
+                    {
+                        Kind::Open(Mode::Ephemeral)
+                    }
+                    (Bug::RoleEndsWithSession, path) if path.starts_with("/role-locks/") => {
+                        Kind::Open(Mode::EphemeralSequential)
+                    }
+                    (Bug::SlotEndsWithSession, path) if path.starts_with(SLOTS_PATH) => {
+                        Kind::Open(Mode::Ephemeral)
+                    }
+                    _ => kind,
+                };
+                Ok(Ask::Create(NewNode::Other(path, data, kind)))
+            }
+            (Some(Bug::DeployUnreported), Ask::Set(path, data, at)) => {
+                Ok(Ask::Set(path, replaced(&data, ":\"deploying\"", ":\"done\""), at))
+            }
             (_, ask) => Ok(ask),
         }
     }
 
     /// Returns what the exchange receives.
-    pub fn heard(&self, heard: Heard) -> Heard {
+    pub fn heard(&self, ask: &Ask, heard: Heard) -> Heard {
         match (self.bug, heard) {
+            (Some(Bug::TwinIgnored), Heard::Found(found)) if ask.subject().1.starts_with(ROSTER_PATH) => {
+                Heard::Found(
+                    found
+                        .into_iter()
+                        .map(|found| hidden(found, "deploying"))
+                        .collect(),
+                )
+            }
+            (Some(Bug::TwinsSlotFreed), Heard::Found(found)) if ask.subject().1.starts_with(SLOTS_PATH) => {
+                Heard::Found(found.into_iter().map(|found| hidden(found, "at")).collect())
+            }
             (Some(Bug::OwnerIgnored), Heard::Stat(Some(stat), session)) => {
                 let ephemeral_owner = session;
                 Heard::Stat(
@@ -254,6 +256,21 @@ impl Tampering {
         }
         Some(writes)
     }
+}
+
+/// Returns what a read has found, without one key of its JSON object.
+pub fn hidden(found: Found, key: &str) -> Found {
+    match found {
+        Found::Data(data, stat) => Found::Data(
+            replaced(&data, &format!("\"{key}\":"), "\"hidden\":").into(),
+            stat,
+        ),
+        found => found,
+    }
+}
+
+fn replaced(data: &[u8], from: &str, to: &str) -> Vec<u8> {
+    String::from_utf8_lossy(data).replace(from, to).into_bytes()
 }
 
 /// Returns whether a write checks or deletes a candidate of the lock.

@@ -78,6 +78,11 @@ impl Saboteur {
                 if bug == Bug::StopOverwritten && self.locked {
                     hide_stop(&mut cluster);
                 }
+                if bug == Bug::AbsentCanarySkipped
+                    && let Some(fleet) = &mut cluster.fleet
+                {
+                    fleet.roster.clear();
+                }
                 if bug == Bug::VersionBelieved {
                     believe_version(&mut cluster);
                 }

@@ -10,14 +10,16 @@ use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{Bump, Grants};
 
 use crate::actors::{self, Ask, Daemons, Scene, Setting};
-use crate::checker::{Checker, Ending};
-use crate::driver::{Drive, Driven};
+use crate::checker::{Checker, Ending, Limits};
 use crate::random::Random;
-use crate::repository::{Mirror, Repository};
+use crate::repository::Repository;
 use crate::sabotage::Bug;
 use crate::time::{DAEMON_SECOND, MILLISECOND, Micros, SECOND};
 use crate::world::{Executor, Rates, TaskId, Tracing, World};
-use crate::{Counts, Violation, driver, generate};
+use crate::{Counts, Violation, fleet, generate};
+
+/// One of so many seeds is about many hosts, and not about many syncers.
+const FLEET_EVERY: u64 = 8;
 
 /// How seeds are run.
 #[derive(Clone, Debug, Default)]
@@ -62,25 +64,32 @@ fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Vi
         ..Daemons::default()
     };
     roll_out(&mut setting, seed);
+    let is_fleet = seed % FLEET_EVERY == FLEET_EVERY - 1;
+    if is_fleet {
+        fleet::adapt(&mut setting, &mut random);
+    }
     setting.data = DataRules {
         has_ownership: seed % 5 == 1,
         is_store_small: seed % 7 == 2,
     };
-    let mut checker =
+    let checker =
         Checker::new(repository.clone(), root, setting.transaction_bytes_max).with_data_rules(setting.data);
-    checker.limit_deploys(setting.parallel_max);
     let world = World::new(random, checker, tracing);
     world.with(|inner| inner.request_bytes_max = setting.request_bytes_max);
     let scene = Rc::new(Scene {
         world: world.clone(),
         repository,
         is_calm: Cell::new(false),
+        are_hosts_over: Cell::new(false),
         is_unprotected: Cell::new(false),
         daemons,
         setting,
     });
     let mut executor = Executor::new(world.clone());
-    executor.run(story(scene, rates, span));
+    match is_fleet {
+        true => executor.run(fleet::story(scene, rates)),
+        false => executor.run(story(scene, rates, span)),
+    }
     match world.violation() {
         Some(violation) => Err(Box::new(Violation { seed, ..violation })),
         None => Ok(world.with(|inner| std::mem::take(&mut inner.counts))),
@@ -138,6 +147,8 @@ fn setting(random: &mut Random, options: &Options) -> (Setting, Rates) {
         has_two_directories: random.below(10) == 0,
         hosts: HostRules::default(),
         parallel_max: None,
+        deploys_per_mishap: 40,
+        downtime_max: SECOND,
         data: DataRules::default(),
         bug: options.bug,
     };
@@ -191,8 +202,15 @@ async fn story(scene: Rc<Scene>, rates: Rates, span: Micros) {
     }
     for index in 0..chances[3] + 1 {
         let name = format!("host-{index}");
+        let limits = Limits {
+            parallel_max: scene.setting.parallel_max,
+            ..Limits::default()
+        };
         let host = match world.below(2) {
-            0 => world.spawn(&name, actors::host(scene.clone(), name.clone())),
+            0 => world.spawn(
+                &name,
+                actors::host(scene.clone(), name.clone(), name.clone(), limits),
+            ),
             _ => world.spawn(&name, actors::agent(scene.clone(), name.clone())),
         };
         tasks.push(host);
@@ -208,22 +226,17 @@ async fn story(scene: Rc<Scene>, rates: Rates, span: Micros) {
         }
     }
     scene.is_calm.set(true);
+    scene.are_hosts_over.set(true);
     world.with(|inner| inner.rates = Rates::default());
-    all_over(world, &tasks).await;
+    world.join(&tasks).await;
     if !daemons.is_empty() {
         rest(&scene).await;
         scene.daemons.is_over.set(true);
-        all_over(world, &daemons).await;
+        world.join(&daemons).await;
     }
     // Every abandoned session has ended by then.
     world.sleep(10 * SECOND).await;
     aftermath(&scene).await;
-}
-
-async fn all_over(world: &World, tasks: &[TaskId]) {
-    while !tasks.iter().all(|task| world.is_over(*task)) {
-        world.sleep(100 * MILLISECOND).await;
-    }
 }
 
 /// Starts one daemon or two, and somebody who changes back what they revert.
@@ -278,7 +291,7 @@ async fn aftermath(scene: &Rc<Scene>) {
         grants,
         ..Ask::default()
     };
-    let (plain, number) = clean(scene, &ask).await;
+    let (plain, number) = actors::clean(scene, &ask).await;
     world.with_checker(|checker| {
         checker.judge_success(
             number,
@@ -289,7 +302,7 @@ async fn aftermath(scene: &Rc<Scene>) {
         checker.judge_end(&revision, false);
     });
     let ask = Ask { repair: true, ..ask };
-    let (repaired, number) = clean(scene, &ask).await;
+    let (repaired, number) = actors::clean(scene, &ask).await;
     world.with_checker(|checker| {
         checker.judge_success(number, repaired.ending, &[Ending::Applied], &repaired.text);
         checker.judge_end(&revision, true);
@@ -298,17 +311,9 @@ async fn aftermath(scene: &Rc<Scene>) {
         adopt: false,
         ..grants
     };
-    let (again, number) = clean(scene, &Ask { grants, ..ask }).await;
+    let (again, number) = actors::clean(scene, &Ask { grants, ..ask }).await;
     world.with_checker(|checker| {
         checker.judge_success(number, again.ending, &[Ending::Applied], &again.text);
         checker.judge_idle(number);
     });
-}
-
-async fn clean(scene: &Rc<Scene>, ask: &Ask) -> (Driven, crate::checker::Operation) {
-    let lock = scene.setting.locks[0];
-    let mut mirror = Mirror::default();
-    let (operation, number) = actors::sync(scene, lock, ask);
-    let drive: Drive<'_> = actors::drive(scene, lock, ask, number, &mut mirror);
-    (driver::run(operation, number, drive).await, number)
 }

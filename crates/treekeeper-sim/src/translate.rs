@@ -4,24 +4,11 @@ use memkeeper::database::{
     Check, Create, CreateMode, Delete, ErrorCode, MultiResult, Reads, Request, Response, SetData, Write,
 };
 use treekeeper_core::exchange::Write as Planned;
-use treekeeper_core::exchange::{Ask, Created, Found, Heard, Multi, NewNode, Read, Stat};
+use treekeeper_core::exchange::{Ask, Created, Found, Heard, Kind, Mode, Multi, NewNode, Read, Stat};
 use treekeeper_core::model::{ZnodePath, Zxid};
 use treekeeper_core::operation::OpFault;
 
 use crate::world::Outcome;
-
-/// Returns a short description of a request.
-pub fn about(ask: &Ask) -> String {
-    match ask {
-        Ask::Read(reads) => reads.first().map_or_else(String::new, |read| {
-            format!("{} {}", read.action(), read.path().as_str())
-        }),
-        Ask::Stat(path) => format!("reading {}", path.as_str()),
-        Ask::Create(node) => format!("creating {}", node.path()),
-        Ask::Delete(path) => format!("deleting {}", path.as_str()),
-        Ask::Write(_) => "writing".to_owned(),
-    }
-}
 
 /// Returns the database request of a message.
 pub fn request(ask: &Ask) -> Request {
@@ -37,6 +24,27 @@ pub fn request(ask: &Ask) -> Request {
         Ask::Create(NewNode::EphemeralSequential { prefix, data }) => {
             Request::Create(Create::open(prefix, data, CreateMode::EphemeralSequential))
         }
+        Ask::Create(NewNode::Other(path, data, Kind::Open(mode) | Kind::Own(mode))) => {
+            let mode = match mode {
+                Mode::Persistent => CreateMode::Persistent,
+                Mode::PersistentSequential => CreateMode::PersistentSequential,
+                Mode::Ephemeral => CreateMode::Ephemeral,
+                Mode::EphemeralSequential => CreateMode::EphemeralSequential,
+            };
+            Request::Create(Create::open(path.as_str(), data, mode))
+        }
+        Ask::Set(path, data, at) => Request::SetData(SetData {
+            path: path.as_str().to_owned(),
+            data: data[..].into(),
+            version: at.0,
+        }),
+        Ask::Replace(path, data, at) => Request::Multi(vec![
+            Write::Delete(Delete {
+                path: path.as_str().to_owned(),
+                version: at.0,
+            }),
+            Write::Create(Create::open(path.as_str(), data, CreateMode::Ephemeral)),
+        ]),
         Ask::Delete(path) => Request::Delete(Delete {
             path: path.as_str().to_owned(),
             version: -1,
@@ -79,7 +87,7 @@ pub fn writes(multi: &Multi) -> Vec<Write> {
 /// Returns what an answer of the database means to its session.
 pub fn heard(ask: &Ask, result: Result<Response, ErrorCode>, session: i64) -> Heard {
     match (ask, result) {
-        (Ask::Stat(_), Ok(Response::Stat(stat))) => Heard::Stat(Some(stat_of(&stat)), session),
+        (Ask::Stat(_) | Ask::Set(..), Ok(Response::Stat(stat))) => Heard::Stat(Some(stat_of(&stat)), session),
         (Ask::Stat(_), Err(ErrorCode::NoNode)) => Heard::Stat(None, session),
         (Ask::Read(_), Ok(Response::Multi(results))) => {
             Heard::Found(results.into_iter().map(found).collect())
@@ -93,6 +101,10 @@ pub fn heard(ask: &Ask, result: Result<Response, ErrorCode>, session: i64) -> He
             Err(error) => Heard::Lost(error.to_string()),
         },
         (Ask::Delete(_), Ok(_)) => Heard::Done,
+        (Ask::Replace(..), result) => match written(Ok(result)) {
+            Heard::Applied(_) => Heard::Done,
+            heard => heard,
+        },
         (Ask::Write(_), result) => written(Ok(result)),
         (_, Err(code)) => Heard::Refused(None, op_fault(code)),
         (_, Ok(other)) => Heard::Lost(format!("{other:?}")),

@@ -23,6 +23,12 @@ pub enum Fault {
     },
     /// Our candidate in the lock queue is gone, and we did not delete it.
     CandidateGone { path: String },
+    /// Other clients were faster on every try.
+    Contended {
+        action: &'static str,
+        path: String,
+        tries: usize,
+    },
     /// The connection broke on every try.
     Interrupted { action: String, tries: usize },
     /// No barrier can be written on this session any more.

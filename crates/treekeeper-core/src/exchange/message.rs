@@ -21,8 +21,29 @@ pub enum Ask {
     Create(NewNode),
     /// Delete a znode, whatever its data version: `Heard::Done`.
     Delete(ZnodePath),
+    /// Set the data of a znode that is at this data version: `Heard::Stat`.
+    Set(ZnodePath, Vec<u8>, DataVersion),
+    /// Atomically replace a znode at this data version by an open, ephemeral one: `Heard::Done`.
+    Replace(ZnodePath, Vec<u8>, DataVersion),
     /// Apply one transaction: `Heard::Applied`.
     Write(Multi),
+}
+
+impl Ask {
+    /// Returns the action and its path, for an error message.
+    pub fn subject(&self) -> (&'static str, &str) {
+        match self {
+            Ask::Read(reads) => reads
+                .first()
+                .map_or(("reading", "/"), |read| (read.action(), read.path().as_str())),
+            Ask::Stat(path) => ("reading", path.as_str()),
+            Ask::Create(node) => ("creating", node.path()),
+            Ask::Delete(path) => ("deleting", path.as_str()),
+            Ask::Set(path, ..) => ("writing", path.as_str()),
+            Ask::Replace(path, ..) => ("replacing", path.as_str()),
+            Ask::Write(_) => ("writing", "a transaction"),
+        }
+    }
 }
 
 /// One read of a znode.
@@ -60,13 +81,34 @@ pub enum NewNode {
         prefix: String,
         data: Vec<u8>,
     },
+    /// A znode of an agent or a daemon.
+    Other(ZnodePath, Vec<u8>, Kind),
+}
+
+/// The lifetime and the ACL of a new znode.
+///
+/// The znodes of agents are open to everybody, as those of zc.zkdeployment: agents have no identity of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Open(Mode),
+    /// With the ACL of treekeeper's own znodes.
+    Own(Mode),
+}
+
+/// ZooKeeper's create modes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    Persistent,
+    PersistentSequential,
+    Ephemeral,
+    EphemeralSequential,
 }
 
 impl NewNode {
     /// Returns the path without the server's number.
     pub fn path(&self) -> &str {
         match self {
-            NewNode::Persistent(path, _) => path.as_str(),
+            NewNode::Persistent(path, _) | NewNode::Other(path, ..) => path.as_str(),
             NewNode::EphemeralSequential { prefix, .. } => prefix,
         }
     }
@@ -131,11 +173,11 @@ pub enum Heard {
     Nothing,
     /// To `Ask::Read`: an answer to each read, in order.
     Found(Vec<Found>),
-    /// To `Ask::Stat`: `None` if the znode does not exist. The number is our session.
+    /// To `Ask::Stat` and `Ask::Set`: `None` if the znode does not exist. The number is our session.
     Stat(Option<Stat>, i64),
     /// To `Ask::Create`.
     Created(Created),
-    /// To `Ask::Delete`.
+    /// To `Ask::Delete` and `Ask::Replace`.
     Done,
     /// To `Ask::Write`, with the zxid if the server returned it.
     Applied(Option<Zxid>),

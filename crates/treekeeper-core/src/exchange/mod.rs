@@ -4,46 +4,65 @@
 //! server, the simulator over its own. What can be decided from messages alone is decided here, once.
 //! Sessions, broken connections and deadlines belong to the shell: an exchange only hears of them when they
 //! leave an outcome unknown.
+//!
+//! The protocols of agents and daemons are `async` functions over a [`Client`], so that the compiler writes their
+//! state machines. They need no runtime.
 
+pub mod agent;
+mod agent_locks;
+mod audit;
 mod barrier;
 mod cache;
 mod candidate;
+mod client;
 mod cluster;
 mod departure;
 mod fault;
+mod host_node;
 mod links;
 mod lock;
 mod message;
 mod multi;
+mod own_node;
 mod pipeline;
 mod prepare;
 mod read;
 mod read_back;
 mod recall;
 mod release;
+mod replica;
+mod roster;
 mod server_check;
+mod slots;
 mod turn;
 mod write_once;
 
 use std::time::Duration;
 
+pub use audit::{append_audit, read_audit};
 pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
 pub use candidate::{NewCandidate, contender, unread_contender};
+pub use client::{Client, Node};
 pub use cluster::ReadCluster;
 pub use departure::Departure;
 pub use fault::Fault;
+pub use host_node::{is_asked_for, watch_hosts};
 pub use links::{FollowLinks, Followed};
 pub use lock::{Acquire, Waiting};
-pub use message::{Ask, Created, Delivery, Found, Heard, NewNode, Read, Stat};
+pub use message::{Ask, Created, Delivery, Found, Heard, Kind, Mode, NewNode, Read, Stat};
 pub use multi::{Multi, Write};
+pub use own_node::{create_own, write_own};
 pub use pipeline::Pipeline;
 pub use prepare::{Prepare, absent_nodes};
 pub use read::{Batch, Expected, ReadLimits, ReadMethod, TreeReader, What};
 pub use read_back::ReadBack;
 pub use recall::recall;
 pub use release::Release;
+pub use replica::{Elected, Replica};
+pub use roster::{Remembered, forget_host, leave_rollout, remember_host};
 pub use server_check::ServerCheck;
+pub use slots::free_slots_of;
 pub use write_once::WriteOnce;
 
 use crate::operation::Scope;

@@ -115,7 +115,7 @@ impl ZnodePath {
     }
 
     /// Returns the path that a tree has spelled from its names, which are taken as they are.
-    pub(super) fn spelled(text: &str) -> ZnodePath {
+    pub(crate) fn spelled(text: &str) -> ZnodePath {
         ZnodePath(text.into())
     }
 

@@ -6,6 +6,7 @@ use serde::{Serialize, Serializer};
 
 use crate::model::Revision;
 use crate::model::cluster::{ClusterReading, Meaning};
+use crate::operation::{Outcome, Receipt};
 use crate::plan::Counts;
 
 /// How far the live tree is from the deployed commit.
@@ -75,6 +76,15 @@ impl Serialize for Drift {
 }
 
 impl Drift {
+    /// Returns the drift that a plan of the deployed commit shows.
+    pub fn measured(receipt: &Receipt) -> Drift {
+        match (&receipt.outcome, &receipt.plan) {
+            (Outcome::Planned, Some(plan)) => Drift::Known(plan.counts()),
+            (Outcome::Failed(failure), _) => Drift::Unknown(NoDrift::Failed(failure.message.clone())),
+            _ => Drift::Unknown(NoDrift::Unplannable),
+        }
+    }
+
     /// Returns whether the live tree differs.
     pub fn is_found(&self) -> bool {
         matches!(self, Drift::Known(counts) if *counts != Counts::default())

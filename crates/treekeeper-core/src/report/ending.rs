@@ -15,6 +15,7 @@ use crate::code::Code;
 use crate::gate::Blocker;
 use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
 use crate::plan::saved::StaleItem;
+use crate::reconciler;
 
 /// Stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;
@@ -113,6 +114,16 @@ impl Ending {
                 _ => receipt.zxid.map(|zxid| zxid.0),
             },
         }
+    }
+}
+
+/// Returns what an ending means to the reconciler.
+pub fn ended(receipt: &Receipt) -> reconciler::Ending {
+    match &receipt.outcome {
+        Outcome::InSync | Outcome::Planned | Outcome::Applied => reconciler::Ending::Succeeded,
+        Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => reconciler::Ending::Blocked,
+        outcome if needs_another_commit(outcome) => reconciler::Ending::Rejected,
+        _ => reconciler::Ending::Failed,
     }
 }
 

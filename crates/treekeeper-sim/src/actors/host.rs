@@ -1,186 +1,309 @@
-//! A host with treekeeper's own agent: `core::convergence` decides, and a version that fails there stops all.
+//! A machine that runs treekeeper's own agent, `core::exchange::agent`: commands fail, sessions expire in the middle of a
+//! deploy, the agent is killed, and the machine reboots.
 
+use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::rc::Rc;
+use std::time::Duration;
 
-use memkeeper::database::CreateMode;
-use treekeeper_core::convergence::{Convergence, HostRecord, Step};
+use treekeeper_core::convergence::rollout::Parallel;
+use treekeeper_core::convergence::{Convergence, Failed, WAITING, status_word};
+use treekeeper_core::exchange::agent::{Agent, Halt, Machine, Note, Rules, Woken, first};
 use treekeeper_core::intervention::Command;
-use treekeeper_core::model::cluster::HostsNode;
 use treekeeper_core::model::{DataVersion, Value, ZnodePath, write_json};
+use treekeeper_core::operation::Timestamp;
 
+use super::Scene;
 use super::operator::act;
-use super::turn::{DEPLOY_SECONDS, Turn, free, turn};
-use super::{Plain, Scene};
-use crate::checker::Who;
+use super::treekeeper::access;
+use crate::checker::{Deploy, Limits, Who};
+use crate::driver::micros;
+use crate::process::{Access, Session, SessionError};
 use crate::sabotage::Bug;
-use crate::time::{MILLISECOND, SECOND};
+use crate::time::{MILLISECOND, Micros, SECOND};
+use crate::world::{ClientId, OneShot};
 
-/// Follows the version until the scene is calm. What runs there is known after a restart.
-pub async fn host(scene: Rc<Scene>, name: String) {
-    let world = &scene.world;
-    let mut convergence = Convergence::default();
-    while !scene.is_calm.get() {
-        world.sleep(world.between(10 * MILLISECOND, SECOND)).await;
-        let timeout = world.between(500 * MILLISECOND, 2 * SECOND);
-        let client = Plain::open(&scene, Who::Agent, timeout).await;
-        let host = Host {
-            scene: &scene,
-            client,
-            path: ZnodePath::fixed("/hosts").join(&name),
-        };
-        match host.follow(&mut convergence).await {
-            Departure::Closed => host.client.close().await,
-            Departure::Died => {
-                host.client.abandon();
-                world.sleep(timeout).await;
-            }
-        }
-        // What the run directory says.
-        let is_torn = convergence.is_torn();
-        convergence = Convergence::new(convergence.own().cloned());
-        if is_torn {
-            convergence.begun();
-        }
-    }
+/// How long a command runs at most.
+const COMMAND_MAX: Micros = 12 * SECOND;
+/// How often a machine notices that it is to end, or has no node.
+const POLL: Micros = 250 * MILLISECOND;
+
+/// What outlives an agent's process: its run directory, and its command.
+#[derive(Default)]
+struct Disk {
+    version: RefCell<Option<Value>>,
+    status: RefCell<String>,
+    session: Cell<Option<ClientId>>,
 }
 
-/// How an agent goes.
-enum Departure {
-    Closed,
-    /// Its session lives on until it expires, and what it held with it.
-    Died,
-}
-
+/// One process of the agent.
 struct Host<'a> {
     scene: &'a Rc<Scene>,
-    client: Plain,
-    path: ZnodePath,
+    access: Access,
+    rules: Rules,
+    limits: &'a Limits,
+    disk: &'a Disk,
+}
+
+/// Runs the agent of the host `name` on the machine `place` again and again, until the hosts are to end.
+pub async fn host(scene: Rc<Scene>, name: String, place: String, limits: Limits) {
+    let (world, disk) = (&scene.world, Disk::default());
+    let rules = Rules {
+        hosts: ZnodePath::fixed("/hosts"),
+        host: name,
+        machine: place.clone(),
+        place: place.clone(),
+        role: limits.role.map(str::to_owned),
+        lock: limits.lock.map(ZnodePath::fixed),
+        max_parallel: limits.parallel_max.map(Parallel::Count),
+        retries: world.below(3) as u32,
+        retry_pause: Duration::from_micros(world.between(10 * MILLISECOND, 2 * SECOND)),
+        stops: world.below(4) > 0,
+        commands_max: Duration::from_micros(COMMAND_MAX),
+        slack: Duration::from_secs(2),
+    };
+    while !scene.are_hosts_over.get() {
+        world.sleep(world.between(10 * MILLISECOND, SECOND)).await;
+        let host = Host {
+            scene: &scene,
+            access: access(&scene, Who::Agent, true),
+            rules: rules.clone(),
+            limits: &limits,
+            disk: &disk,
+        };
+        match world.crashable(Agent::new(host).run(false)).await {
+            Some(Err(Halt::NameTaken(_))) => world.count("agent: name taken"),
+            Some(_) => {}
+            None if world.below(3) == 0 => {
+                world.count("agent: rebooted");
+                world.with_checker(|checker| checker.deploy_ends(&place));
+                disk.session.set(None);
+                // Long enough at times for its slots to expire.
+                world.sleep(world.between(0, scene.setting.downtime_max)).await;
+            }
+            None => world.count("agent: killed"),
+        }
+    }
 }
 
 impl Host<'_> {
-    async fn follow(&self, convergence: &mut Convergence) -> Departure {
-        let world = &self.scene.world;
-        let mut may_hold_slot = true;
-        while !self.scene.is_calm.get() && !self.client.is_over() && !world.per_mille(15) {
-            world
-                .sleep(world.between(20 * MILLISECOND, 400 * MILLISECOND))
-                .await;
-            let Some((data, stat)) = self.client.data("/hosts").await else {
-                continue;
-            };
-            let at = DataVersion(stat.version);
-            let hosts = HostsNode::new(&data, at);
-            let step = convergence.next(Some(&hosts));
-            if may_hold_slot && !matches!(step, Step::Stop { .. }) {
-                free(&self.client, self.path.name()).await;
-                may_hold_slot = false;
-            }
-            match step {
-                Step::Deploy(version) => {
-                    if let Some(departure) = self.take_turn(convergence, version, &hosts).await {
-                        return departure;
-                    }
-                }
-                // The last try was cut off.
-                Step::Stop { version, why } => self.stop(convergence, version, why).await,
-                Step::Rest(_) => {}
-            }
-            self.report(convergence).await;
-        }
-        Departure::Closed
+    fn has_bug(&self, bug: Bug) -> bool {
+        self.scene.setting.bug == Some(bug)
     }
 
-    /// Deploys a version if it is this host's turn; returns how the agent went, if it did.
-    async fn take_turn(
+    fn keep(&self, session: Session) -> Session {
+        let id = session.id();
+        self.disk.session.set(Some(session.client));
+        self.scene
+            .world
+            .with_checker(|checker| checker.agent_session(id, &self.rules.place));
+        session
+    }
+
+    /// Waits for the end of a command. A4: meanwhile the host has a node, soon after the last fault.
+    async fn await_command(&self, until: Micros) {
+        let world = &self.scene.world;
+        let (mut seen, patience) = (world.now(), 4 * self.access.session_timeout + 2 * SECOND);
+        while world.now() < until {
+            world.sleep(POLL.min(until - world.now())).await;
+            if world.with_checker(|checker| checker.is_registered(&self.rules.host)) {
+                seen = world.now();
+            } else if world.now() > world.with(|inner| inner.troubled_until).max(seen) + patience {
+                let what = format!("{} deploys, and is not back in /hosts", self.rules.place);
+                world.with_checker(|checker| checker.blame_agent("A4", what));
+            }
+        }
+    }
+}
+
+impl Machine for Host<'_> {
+    type Client = Session;
+    type Problem = Infallible;
+    type Work = Value;
+
+    fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    fn time(&self) -> Timestamp {
+        let world = &self.scene.world;
+        Timestamp::new(world.wall_clock(), (world.now() % SECOND * 1_000) as i32).unwrap_or_default()
+    }
+
+    fn note(&mut self, note: Note) {
+        let world = &self.scene.world;
+        world.trace(|| format!("{}: {note:?}", self.rules.place));
+        let Note::Info(text) = note else { return };
+        for (said, counted) in [
+            ("the canary", "agent: waited for a canary"),
+            ("as many hosts", "agent: waited for a slot"),
+            ("another host is first", "agent: waited in a queue"),
+            ("the same lock", "agent: waited for a lock without a session"),
+            ("another agent of this name", "agent: waited for its twin"),
+            ("deployed", "agent: deployed"),
+        ] {
+            if text.contains(said) {
+                world.count(counted);
+            }
+        }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.scene.are_hosts_over.get()
+    }
+
+    async fn cancelled(&self) {
+        while !self.is_cancelled() {
+            self.scene.world.sleep(4 * POLL).await;
+        }
+    }
+
+    async fn sleep(&self, span: Duration) {
+        self.scene.world.sleep(micros(span)).await;
+    }
+
+    async fn wait<T>(&mut self, event: impl Future<Output = T>, span: Duration) -> Woken<T> {
+        let over = async {
+            first(self.sleep(span), self.cancelled()).await;
+            if self.is_cancelled() {
+                Woken::Interrupted
+            } else {
+                Woken::TimedOut
+            }
+        };
+        first(async { Woken::By(event.await) }, over).await
+    }
+
+    async fn resume(&self) -> Result<Option<Session>, SessionError> {
+        let resumed = self
+            .disk
+            .session
+            .get()
+            .and_then(|dead| self.scene.world.resume(dead));
+        Ok(resumed.map(|client| self.keep(Session::of(&self.access, client))))
+    }
+
+    async fn open(&self) -> Result<Session, SessionError> {
+        // The session is kept until it is closed, which is after the deploy.
+        if self.has_bug(Bug::AwayWhileDeploying) && self.disk.session.take().is_some() {
+            self.scene.world.sleep(COMMAND_MAX).await;
+        }
+        Ok(self.keep(Session::open(&self.access).await?))
+    }
+
+    async fn close(&self, session: Session) {
+        self.disk
+            .session
+            .update(|kept| kept.filter(|kept| *kept != session.client));
+        session.close().await;
+    }
+
+    fn is_fatal(_: &SessionError) -> bool {
+        false
+    }
+
+    fn convergence(&self) -> Convergence {
+        Convergence::restored(self.disk.version.borrow().clone(), &self.status())
+    }
+
+    fn status(&self) -> String {
+        self.disk.status.borrow().clone()
+    }
+
+    fn restore_status(&self, status: &str) {
+        if self.status().ends_with(WAITING) {
+            self.disk.status.replace(status.to_owned());
+        }
+    }
+
+    fn write_status(&self, version: &Value, status: &str) -> Result<(), Infallible> {
+        self.disk
+            .status
+            .replace(format!("0.0 1 {} {status}", status_word(version)));
+        Ok(())
+    }
+
+    fn write_version(&self, version: &Value) -> Result<(), Infallible> {
+        self.disk.version.replace(Some(version.clone()));
+        Ok(())
+    }
+
+    async fn end_leftover(&self) {
+        let world = &self.scene.world;
+        world.sleep(world.between(0, 300 * MILLISECOND)).await;
+        if !self.has_bug(Bug::LeftoverRuns) {
+            world.with_checker(|checker| checker.deploy_ends(&self.rules.place));
+        }
+    }
+
+    async fn prepare(
         &self,
-        convergence: &mut Convergence,
-        version: Value,
-        hosts: &HostsNode,
-    ) -> Option<Departure> {
-        let (world, name, at) = (&self.scene.world, self.path.name(), hosts.data_version);
-        // The server's clock is read from this.
-        self.write(convergence).await;
-        let Turn::Ours = turn(self.scene, &self.client, name, &version, at).await else {
-            return None;
-        };
-        let json = json(&version);
-        world.with_checker(|checker| checker.deploy_begins(name, &json));
-        let is_limited = self.scene.setting.parallel_max.is_some();
-        let departure = match world.below(20) {
-            0 | 1 if is_limited => {
-                world.count("host died while it deployed");
-                convergence.begun();
-                Some(Departure::Died)
-            }
-            2 if is_limited => {
-                world.count("host lost its session while it deployed");
-                self.client.lose();
-                world.sleep(world.between(0, (DEPLOY_SECONDS - 1) * SECOND)).await;
-                Some(Departure::Closed)
-            }
-            _ => None,
-        };
-        if !matches!(departure, Some(Departure::Died)) {
-            self.deploy(convergence, version, at).await;
-        }
-        world.with_checker(|checker| checker.deploy_ends(name));
-        if departure.is_some() {
-            return departure;
-        }
-        // Whoever gets the slot must not begin with what failed here.
-        if let Step::Stop { version, why } = convergence.next(Some(hosts)) {
-            self.stop(convergence, version, why).await;
-        }
-        free(&self.client, name).await;
-        None
+        _: &Session,
+        (version, _): (&Value, DataVersion),
+        _: Option<&Value>,
+    ) -> Result<Option<Result<Value, Failed>>, SessionError> {
+        Ok(Some(Ok(version.clone())))
     }
 
-    async fn deploy(&self, convergence: &mut Convergence, version: Value, at: DataVersion) {
-        let world = &self.scene.world;
-        convergence.begun();
-        world.sleep(world.between(MILLISECOND, 200 * MILLISECOND)).await;
-        if !world.per_mille(30) {
-            return convergence.deployed(version);
+    async fn execute(&self, version: Value) -> Result<(), Failed> {
+        let (world, is_calm) = (&self.scene.world, self.scene.is_calm.get());
+        let mishap = if is_calm {
+            u64::MAX
+        } else {
+            world.below(self.scene.setting.deploys_per_mishap)
+        };
+        let span = world.between(
+            MILLISECOND,
+            if mishap < 2 {
+                COMMAND_MAX
+            } else {
+                200 * MILLISECOND
+            },
+        );
+        let deploy = Deploy {
+            host: self.rules.host.clone(),
+            place: self.rules.place.clone(),
+            limits: self.limits.clone(),
+            until: world.now() + span,
+        };
+        let (version, until) = (json(&version), deploy.until);
+        world.with_checker(|checker| checker.deploy_begins(deploy, &version));
+        if let (0, Some(client)) = (mishap, self.disk.session.get()) {
+            world.count("agent: session expired in a deploy");
+            world.expire_client(client);
+        } else if mishap == 1 {
+            world.count("agent: killed in a deploy");
+            self.await_command(world.between(world.now(), until)).await;
+            world.crash();
+            std::future::pending::<()>().await;
+        }
+        self.await_command(until).await;
+        if is_calm || !world.per_mille(80) {
+            return Ok(());
         }
         world.count("deploy failed");
-        let failed = json(&version);
-        convergence.failed(version, at, Some("no room left".to_owned()));
-        self.report(convergence).await;
-        world.with_checker(|checker| checker.deploy_failed(failed));
+        world.with_checker(|checker| checker.deploy_failed(version));
+        Err(Failed::new("no room left"))
     }
 
-    /// Raises ALL STOP for a version that failed here.
-    async fn stop(&self, convergence: &mut Convergence, version: Value, reason: String) {
-        let world = &self.scene.world;
-        let stop = match self.scene.setting.bug {
-            Some(Bug::HastyStop) => Command::Stop { reason: Some(reason) },
-            _ => Command::StopFailed {
+    async fn stop(&self, _: &Session, version: Value, reason: String) -> bool {
+        let stop = match self.has_bug(Bug::HastyStop) {
+            true => Command::Stop { reason: Some(reason) },
+            false => Command::StopFailed {
                 version,
-                host: self.path.clone(),
+                host: self.rules.hosts.join(&self.rules.host),
                 reason,
             },
         };
-        match world.crashable(act(self.scene, Who::Host, stop, true)).await {
-            Some(_) => convergence.stopped(),
-            None => world.count("agent crashed"),
-        }
+        act(self.scene, Who::Host, stop, true).await.is_some()
     }
 
-    /// Writes what is known of the host if that has changed: a canary soaks from its last write on.
-    async fn report(&self, convergence: &Convergence) {
-        let data = HostRecord::default().to_bytes(convergence.own());
-        let written = self.client.data(self.path.as_str()).await;
-        if written.is_none_or(|(written, _)| written != data) {
-            self.write(convergence).await;
-        }
+    async fn refresh(&mut self, _: &Session, _: DataVersion) -> Result<Option<OneShot>, SessionError> {
+        Ok(None)
     }
 
-    async fn write(&self, convergence: &Convergence) {
-        let data = HostRecord::default().to_bytes(convergence.own());
-        let path = self.path.as_str();
-        if !self.client.set(path, &data, -1).await {
-            self.client.create(path, &data, CreateMode::Ephemeral).await;
-        }
+    async fn repair(&mut self, _: &Convergence) -> Option<String> {
+        None
     }
 }
 

@@ -13,7 +13,6 @@ mod operator;
 mod restorer;
 mod saved;
 mod treekeeper;
-mod turn;
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -33,7 +32,7 @@ pub use host::host;
 pub use legacy::{kazoo, zktools};
 pub use operator::{operator, resume, unpin};
 pub use restorer::restorer;
-pub use treekeeper::{Ask, drive, sync, treekeeper};
+pub use treekeeper::{Ask, clean, treekeeper};
 
 use crate::checker::{DataRules, Who};
 use crate::repository::Repository;
@@ -47,6 +46,8 @@ pub struct Scene {
     pub repository: Repository,
     /// Set when all actors are to finish.
     pub is_calm: Cell<bool>,
+    /// Set when the hosts with treekeeper's agent are to finish.
+    pub are_hosts_over: Cell<bool>,
     /// Set when treekeepers protect nothing any more, and every commit moves the version.
     pub is_unprotected: Cell<bool>,
     pub daemons: Daemons,
@@ -97,6 +98,10 @@ pub struct Setting {
     pub hosts: HostRules,
     /// How many hosts may deploy at once.
     pub parallel_max: Option<usize>,
+    /// Of so many deploys, one loses its session and one its agent.
+    pub deploys_per_mishap: u64,
+    /// How long a reboot takes at most.
+    pub downtime_max: Micros,
     /// What belongs to applications, and how much room backups have.
     pub data: DataRules,
     /// The deliberate bug.
@@ -142,11 +147,6 @@ impl Plain {
             Ok(Ok(Response::Data(data, stat))) => Some((data.to_vec(), stat)),
             _ => None,
         }
-    }
-
-    /// Returns whether a node is known to be absent: a lost reply says nothing.
-    pub async fn is_absent(&self, path: &str) -> bool {
-        matches!(self.get(path).await, Ok(Err(ErrorCode::NoNode)))
     }
 
     /// Lists children.
@@ -205,16 +205,6 @@ impl Plain {
     /// Ends the session.
     pub async fn close(self) {
         let _ = self.world.call(self.client, Request::CloseSession).await;
-        self.abandon();
-    }
-
-    /// Leaves the session to its timeout, as a process that dies.
-    pub fn abandon(self) {
-        self.lose();
-    }
-
-    /// Leaves the session to its timeout, as a process that reaches no server any more.
-    pub fn lose(&self) {
         self.world.abandon(self.client);
     }
 }

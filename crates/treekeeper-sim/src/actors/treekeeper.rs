@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::gate::{Blocker, Policy};
+use treekeeper_core::gate::{Blocker, HostRules, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::layer::{LayerLimits, merge_at};
 use treekeeper_core::model::cluster::LockStyle;
@@ -380,7 +380,10 @@ fn context(scene: &Rc<Scene>) -> Context {
             ..BackupRules::default()
         },
         before_sync: Vec::new(),
-        hosts: setting.hosts.clone(),
+        hosts: match scene.are_hosts_over.get() {
+            true => HostRules::default(),
+            false => setting.hosts.clone(),
+        },
         batch_limits: BatchLimits {
             transaction_bytes_max,
             transaction_operations_max: setting.operations_max,
@@ -451,4 +454,13 @@ fn imported(base: &ZnodePath, value: u64) -> Edit {
         Trim::Never
     };
     Edit::Tree(graft, trim)
+}
+
+/// Runs one sync from a new machine.
+pub async fn clean(scene: &Rc<Scene>, ask: &Ask) -> (Driven, checker::Operation) {
+    let lock = scene.setting.locks[0];
+    let mut mirror = Mirror::default();
+    let (operation, number) = sync(scene, lock, ask);
+    let drive = drive(scene, lock, ask, number, &mut mirror);
+    (run(operation, number, drive).await, number)
 }

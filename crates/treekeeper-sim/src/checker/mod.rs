@@ -36,6 +36,7 @@ pub use past::Past;
 pub use record::Permit;
 use record::Record;
 pub use reported::{Ended, Ending};
+pub use rollout::{Deploy, Limits};
 
 /// The node that holds the version of all hosts.
 const HOSTS: &str = "/hosts";
@@ -196,6 +197,7 @@ impl Checker {
     /// Notes whose session it is.
     pub fn session(&mut self, session: i64, who: Who) {
         self.sessions.insert(session, (who, self.mirror.now));
+        self.abandoned.remove(&session);
     }
 
     /// Notes that the process of a session is dead.
@@ -350,8 +352,9 @@ impl Checker {
     }
 
     fn apply(&mut self, transaction: &Transaction) {
+        self.judge_freed(transaction);
         self.mirror.apply(transaction);
-        self.note_reached(transaction);
+        self.judge_reports(transaction);
         let lost: Vec<&str> = transaction
             .changes
             .iter()
@@ -397,7 +400,7 @@ impl Checker {
         if matches!(expected, None | Some(Value::Null | Value::Bool(false))) {
             return BTreeSet::new();
         }
-        let version = |name: &str| self.mirror.property(&format!("{HOSTS}/{name}"), "version");
+        let version = |name: &str| self.version_run(&format!("{HOSTS}/{name}"));
         let hosts = self.mirror.children(HOSTS).map(|(name, _)| name);
         hosts
             .filter(|name| version(name) != expected)

@@ -39,7 +39,7 @@ impl Checker {
     /// Goes back, as the servers do now.
     pub fn restore(&mut self, past: &Past) {
         // Slots are lost with everything else.
-        self.rollouts.deploying.clear();
+        self.rollouts.is_restored = true;
         self.mirror.restore(&past.mirror);
         self.managed.clone_from(&past.managed);
         // The servers have lost what was healed since then, and a daemon what it healed for another commit before.

@@ -1,90 +1,184 @@
-//! Which hosts may begin to deploy a version: the canaries first, and no more at once than are allowed.
+//! The invariants of agents, A1 to A4 of docs/internals/testing.md: who may deploy when, and what a deploying host
+//! reports.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use memkeeper::database::Transaction;
+use memkeeper::database::{Applied, Transaction};
 use serde_json::Value;
 
 use super::mirror::path_of;
 use super::{Checker, HOSTS, ROLLOUT};
 use crate::time::{MILLISECOND, Micros, SECOND};
 
+/// The slots of `max_parallel`, and those of locks.
+const SLOTS: [&str; 2] = ["/treekeeper/slots/", "/agent-locks/held"];
+
+/// A deploy command that has started.
+#[derive(Clone, Debug)]
+pub struct Deploy {
+    pub host: String,
+    /// The machine: two may have one host name.
+    pub place: String,
+    pub limits: Limits,
+    /// When the command ends, unless it is ended earlier.
+    pub until: Micros,
+}
+
+/// What a host's settings promise.
+#[derive(Clone, Debug, Default)]
+pub struct Limits {
+    pub role: Option<&'static str>,
+    pub lock: Option<&'static str>,
+    pub parallel_max: Option<usize>,
+}
+
 /// What is known of hosts that deploy.
 #[derive(Debug, Default)]
 pub(super) struct Rollouts {
-    /// How many may at once.
-    parallel_max: Option<usize>,
     /// When each host first reported each version.
     reached: BTreeMap<(String, String), Micros>,
-    /// The hosts that deploy now, whatever became of their sessions.
-    pub(super) deploying: BTreeSet<String>,
+    /// The last command of each machine, whatever became of its agent and its session.
+    deploys: BTreeMap<String, Deploy>,
+    /// The machine of each agent's session.
+    places: BTreeMap<i64, String>,
+    /// The canaries of every sync, if all of them are in the roster.
+    canaries: Vec<String>,
+    /// A restore from a backup loses slots and locks, and brings old reports back.
+    pub(super) is_restored: bool,
 }
 
 impl Checker {
-    /// Sets how many hosts may deploy at once.
-    pub fn limit_deploys(&mut self, parallel_max: Option<usize>) {
-        self.rollouts.parallel_max = parallel_max;
+    /// Notes that these hosts are enrolled, so that one of them must run each version first.
+    pub fn expect_canaries(&mut self, canaries: &[String]) {
+        self.rollouts.canaries = canaries.to_vec();
     }
 
-    /// Checks that a host may begin to deploy a version now.
-    pub fn deploy_begins(&mut self, host: &str, version: &Value) {
-        self.judge_canaries(host, version);
-        self.rollouts.deploying.insert(host.to_owned());
-        let deploying = self.rollouts.deploying.len();
-        if self.rollouts.parallel_max.is_some_and(|max| deploying > max) {
-            self.blame("rollout", format!("{host} deploys as the {deploying}th at once"));
-        }
+    /// Notes which machine a session belongs to.
+    pub fn agent_session(&mut self, session: i64, place: &str) {
+        self.rollouts.places.insert(session, place.to_owned());
     }
 
-    /// Notes that a host has finished, or is dead.
-    pub fn deploy_ends(&mut self, host: &str) {
-        self.rollouts.deploying.remove(host);
-    }
-
-    /// Returns whether all these hosts have reported a version.
-    pub fn have_reached(&self, hosts: &[String], version: &Value) -> bool {
-        let reached = &self.rollouts.reached;
-        hosts
-            .iter()
-            .all(|host| reached.contains_key(&(host.clone(), version.to_string())))
-    }
-
-    /// Only canaries begin before all canaries have run the version for the soak.
-    fn judge_canaries(&mut self, host: &str, version: &Value) {
-        let rollout = self.mirror.properties(ROLLOUT).cloned().unwrap_or_default();
-        let canaries = rollout.get("canaries").and_then(Value::as_array).cloned();
-        let canaries: Vec<String> = canaries
-            .iter()
-            .flatten()
-            .filter_map(|name| Some(name.as_str()?.to_owned()))
-            .collect();
-        if rollout.get("version") != Some(version) || canaries.iter().any(|canary| canary == host) {
-            return;
-        }
-        let soak = rollout.get("soak_seconds").and_then(Value::as_u64).unwrap_or(0) * SECOND;
-        let early = canaries.iter().find(|canary| {
-            let key = ((*canary).clone(), version.to_string());
-            // Stats have whole milliseconds.
-            let since = self.rollouts.reached.get(&key);
-            since.is_none_or(|since| self.now + 2 * MILLISECOND < since + soak)
+    /// A1 and A3: checks that a host may start its command now.
+    pub fn deploy_begins(&mut self, deploy: Deploy, version: &Value) {
+        let Deploy {
+            host, place, limits, ..
+        } = &deploy;
+        let running: Vec<&Deploy> = self.running().collect();
+        let conflict = running.iter().find(|other| {
+            other.host == *host
+                || (limits.role.is_some() && other.limits.role == limits.role)
+                || (limits.lock.is_some() && other.limits.lock == limits.lock)
         });
-        if let Some(canary) = early {
-            self.blame(
-                "rollout",
-                format!("{host} deploys {version} before the canary {canary} has run it"),
-            );
+        if let Some(other) = conflict {
+            self.blame_agent("A1", format!("{place} deploys beside {other:?}"));
+        } else if limits.parallel_max.is_some_and(|max| running.len() >= max) {
+            self.blame_agent("A1", format!("{place} deploys beside {} others", running.len()));
+        }
+        self.judge_canaries(host, version);
+        self.rollouts.deploys.insert(place.clone(), deploy);
+    }
+
+    /// Notes that the command of a machine was ended.
+    pub fn deploy_ends(&mut self, place: &str) {
+        self.rollouts.deploys.remove(place);
+    }
+
+    /// Returns whether a host has a node.
+    pub fn is_registered(&self, host: &str) -> bool {
+        self.mirror.nodes.contains_key(&format!("{HOSTS}/{host}"))
+    }
+
+    /// Returns whether all these hosts are registered and run the version that `/hosts` names.
+    pub fn have_converged(&self, hosts: &[String]) -> bool {
+        !self.is_held() && self.unconverged().is_empty() && hosts.iter().all(|host| self.is_registered(host))
+    }
+
+    /// Reports a violation of an agent, unless the servers were restored.
+    pub fn blame_agent(&mut self, invariant: &'static str, what: String) {
+        if !self.rollouts.is_restored {
+            self.blame(invariant, what);
         }
     }
 
-    /// Notes the versions that hosts report.
-    pub(super) fn note_reached(&mut self, transaction: &Transaction) {
+    /// Returns the version that a host's node reports, unless the host is deploying.
+    pub(super) fn version_run(&self, path: &str) -> Option<&Value> {
+        let is_deploying = self
+            .mirror
+            .property(path, "state")
+            .is_some_and(|state| state == "deploying");
+        self.mirror.property(path, "version").filter(|_| !is_deploying)
+    }
+
+    /// A2: an agent deletes only a slot that it has taken.
+    pub(super) fn judge_freed(&mut self, transaction: &Transaction) {
+        for change in &transaction.changes {
+            if let Applied::Deleted(path) = change
+                && SLOTS.iter().any(|slots| path.starts_with(slots))
+                && let Some(place) = self.rollouts.places.get(&transaction.session.0)
+                && let Some(holder) = self.mirror.property(path, "at").filter(|holder| *holder != place)
+            {
+                self.blame_agent("A2", format!("{place} frees {path}, which {holder} has taken"));
+            }
+        }
+    }
+
+    /// Notes the versions that hosts report. A4: none is reported by a machine whose command is running.
+    pub(super) fn judge_reports(&mut self, transaction: &Transaction) {
         for path in transaction.changes.iter().map(path_of) {
             let host = path.strip_prefix(HOSTS).and_then(|name| name.strip_prefix('/'));
-            let version = self.mirror.property(path, "version");
-            if let (Some(host), Some(version)) = (host, version) {
+            if let (Some(host), Some(version)) = (host, self.version_run(path)) {
                 let reached = (host.to_owned(), version.to_string());
                 self.rollouts.reached.entry(reached).or_insert(self.now);
+                let place = self.rollouts.places.get(&transaction.session.0);
+                if self.running().any(|deploy| Some(&deploy.place) == place) {
+                    self.blame_agent(
+                        "A4",
+                        format!("{path} can count as converged while its command runs"),
+                    );
+                }
             }
+        }
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Deploy> {
+        self.rollouts
+            .deploys
+            .values()
+            .filter(|deploy| deploy.until > self.now)
+    }
+
+    /// Other hosts begin only after all canaries of the rollout have run the version for the soak time, and at least one
+    /// of those that are configured.
+    fn judge_canaries(&mut self, host: &str, version: &Value) {
+        let since = |canary: &str| {
+            self.rollouts
+                .reached
+                .get(&(canary.to_owned(), version.to_string()))
+        };
+        let configured = &self.rollouts.canaries;
+        let is_first = |canary: &String| canary != host && since(canary).is_none();
+        let mut early = configured
+            .first()
+            .map(String::as_str)
+            .filter(|_| configured.iter().all(is_first));
+        let property = |name| self.mirror.property(ROLLOUT, name);
+        let canaries = property("canaries")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        let mut canaries = canaries.filter_map(Value::as_str);
+        if property("version") == Some(version) && canaries.clone().all(|canary| canary != host) {
+            // Stats have whole milliseconds.
+            let soak = property("soak_seconds").and_then(Value::as_u64).unwrap_or(0) * SECOND;
+            let is_early =
+                |canary: &&str| since(canary).is_none_or(|since| self.now + 2 * MILLISECOND < since + soak);
+            early = early.or(canaries.find(is_early));
+        }
+        if let Some(canary) = early {
+            self.blame_agent(
+                "A3",
+                format!("{host} deploys {version} before the canary {canary} has run it"),
+            );
         }
     }
 }

@@ -10,7 +10,7 @@ use treekeeper_core::operation::{CommitAnswer, Commitment};
 
 use crate::process::{Answer, Session, SessionError};
 use crate::time::{MILLISECOND, Micros};
-use crate::translate::{about, heard, request, writes, written};
+use crate::translate::{heard, request, writes, written};
 use crate::world::{Lost, Sent};
 
 /// How often a wait is polled at least: a watch is a hint, and may never fire.
@@ -43,36 +43,38 @@ impl Session {
                     self.world().sleep(micros(at_most).min(WAIT_LOOK)).await;
                     Heard::Nothing
                 }
-                Step::Ask(ask, delivery) => {
-                    let ask = match self.access.tampering.ask(ask) {
-                        Ok(ask) => ask,
-                        Err(spoiled) => {
-                            heard = spoiled;
-                            continue;
-                        }
-                    };
-                    let asked = self.ask(&ask, delivery, sent.take()).await;
-                    match (asked, delivery) {
-                        (Err(error), Delivery::Try) => Heard::Lost(format!("{error:?}")),
-                        (asked, _) => self.access.tampering.heard(asked?),
-                    }
-                }
+                Step::Ask(ask, delivery) => match (self.deliver(&ask, delivery, &mut sent).await, delivery) {
+                    (Err(error), Delivery::Try) => Heard::Lost(format!("{error:?}")),
+                    (asked, _) => asked?,
+                },
             };
         }
     }
 
-    async fn ask(&self, ask: &Ask, delivery: Delivery, sent: Option<Sent>) -> Result<Heard, SessionError> {
-        let request = request(ask);
-        let answer = match delivery {
-            Delivery::Repeat | Delivery::Try => {
-                Answer::Certain(self.repeat(&about(ask), request, sent).await?)
-            }
-            Delivery::Once { deadline } => self.ask_once(&about(ask), request, micros(deadline)).await?,
+    pub(super) async fn deliver(
+        &self,
+        ask: &Ask,
+        delivery: Delivery,
+        sent: &mut Option<Sent>,
+    ) -> Result<Heard, SessionError> {
+        let ask = &match self.access.tampering.ask(ask.clone()) {
+            Ok(ask) => ask,
+            Err(spoiled) => return Ok(spoiled),
         };
-        Ok(match answer {
-            Answer::Certain(result) => heard(ask, result, self.world().session_id(self.client)),
-            Answer::Lost(reason) => Heard::Lost(reason),
-        })
+        let sent = sent.take();
+        let (request, (action, path)) = (request(ask), ask.subject());
+        let about = format!("{action} {path}");
+        let answer = match delivery {
+            Delivery::Repeat | Delivery::Try => Answer::Certain(self.repeat(&about, request, sent).await?),
+            Delivery::Once { deadline } => self.ask_once(&about, request, micros(deadline)).await?,
+        };
+        Ok(self.access.tampering.heard(
+            ask,
+            match answer {
+                Answer::Certain(result) => heard(ask, result, self.world().session_id(self.client)),
+                Answer::Lost(reason) => Heard::Lost(reason),
+            },
+        ))
     }
 
     /// Sends transactions, several in flight.
@@ -114,6 +116,6 @@ impl Session {
     }
 }
 
-fn micros(span: Duration) -> Micros {
+pub fn micros(span: Duration) -> Micros {
     Micros::try_from(span.as_micros()).unwrap_or(Micros::MAX)
 }

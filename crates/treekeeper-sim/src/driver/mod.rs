@@ -4,7 +4,9 @@
 //! All decisions are made by the core, the same code that the product runs. Only a session, the transport to
 //! memkeeper's database, and git are here. Nothing here decides.
 
+mod client;
 mod exchange;
 mod run;
 
+pub use exchange::micros;
 pub use run::{Drive, Driven, intervene, read_cluster, run, run_on};

@@ -10,6 +10,7 @@ use treekeeper_core::model::{LiveNode, LiveTree, Tree};
 use treekeeper_core::operation::Scope;
 
 use super::session::{Session, SessionError};
+use crate::sabotage::{Bug, hidden};
 use crate::translate::found;
 
 impl Session {
@@ -42,7 +43,10 @@ impl Session {
             };
             let guesses = batch.reads().filter(|(what, _)| matches!(what, What::Guess(_)));
             guesses.for_each(|_| self.world().count("znodes read by a guess"));
-            let found = asking.await?;
+            let mut found = asking.await?;
+            if self.access.tampering.bug() == Some(Bug::TwinsSlotFreed) && self.operation().is_none() {
+                found = found.into_iter().map(|found| hidden(found, "at")).collect();
+            }
             reader.take(batch, found, Duration::ZERO)?;
         }
     }

@@ -1,6 +1,7 @@
 //! One session: how it is opened, and how every request on it gets a deadline and its share of faults.
 
 use std::cell::Cell;
+use std::fmt;
 
 use memkeeper::database::{ErrorCode, Request, Response};
 use treekeeper_core::exchange::Fault;
@@ -35,22 +36,30 @@ pub enum SessionError {
     Other(String),
 }
 
+impl fmt::Display for SessionError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SessionError::Unreachable => write!(formatter, "cannot reach ZooKeeper"),
+            SessionError::NoNode(path) => write!(formatter, "there is no znode {path}"),
+            SessionError::SessionLost(action) => {
+                write!(formatter, "the ZooKeeper session was lost while {action}")
+            }
+            SessionError::Deadline(action) => write!(
+                formatter,
+                "ZooKeeper did not answer within the limit while {action}"
+            ),
+            SessionError::Other(text) => write!(formatter, "{text}"),
+        }
+    }
+}
+
 impl From<SessionError> for Failure {
     fn from(error: SessionError) -> Failure {
         let kind = match error {
             SessionError::SessionLost(_) => FailureKind::SessionLost,
             _ => FailureKind::Error,
         };
-        let message = match error {
-            SessionError::Unreachable => "cannot reach ZooKeeper".to_owned(),
-            SessionError::NoNode(path) => format!("there is no znode {path}"),
-            SessionError::SessionLost(action) => format!("the ZooKeeper session was lost while {action}"),
-            SessionError::Deadline(action) => {
-                format!("ZooKeeper did not answer within the limit while {action}")
-            }
-            SessionError::Other(text) => text,
-        };
-        Failure::new(message).with_kind(kind)
+        Failure::new(error.to_string()).with_kind(kind)
     }
 }
 
@@ -98,17 +107,22 @@ impl Session {
         loop {
             access.world.sleep(MILLISECOND).await;
             if let Some(client) = access.world.open(access.who, access.session_timeout) {
-                return Ok(Session {
-                    access: access.clone(),
-                    client,
-                    is_spent: false,
-                    remembered: Cell::new(None),
-                });
+                return Ok(Session::of(access, client));
             }
             if access.world.now() + CONNECT_PAUSE >= deadline {
                 return Err(SessionError::Unreachable);
             }
             access.world.sleep(CONNECT_PAUSE).await;
+        }
+    }
+
+    /// Returns the session of a client.
+    pub fn of(access: &Access, client: ClientId) -> Session {
+        Session {
+            access: access.clone(),
+            client,
+            is_spent: false,
+            remembered: Cell::new(None),
         }
     }
 

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 use super::{Due, Inner, World};
-use crate::time::Micros;
+use crate::time::{MILLISECOND, Micros};
 
 /// A task: a process of the simulated world, one at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,9 +110,11 @@ impl World {
         }
     }
 
-    /// Returns whether a task has ended.
-    pub fn is_over(&self, task: TaskId) -> bool {
-        self.with(|inner| inner.tasks[task.0].is_over)
+    /// Waits until these tasks have ended.
+    pub async fn join(&self, tasks: &[TaskId]) {
+        while !self.with(|inner| tasks.iter().all(|task| inner.tasks[task.0].is_over)) {
+            self.sleep(100 * MILLISECOND).await;
+        }
     }
 }
 

@@ -85,6 +85,7 @@ impl World {
             let fault = *inner.random.pick(&Fault::ALL);
             inner.counts.add(fault.name(), 1);
             inner.counts.add("faults", 1);
+            inner.troubled_until = inner.troubled_until.max(inner.now);
             Some(fault)
         })
     }

@@ -21,7 +21,7 @@ pub use faults::pause;
 pub use faults::{Fault, Rates};
 pub use network::{Answering, ClientId, Lost, Outcome, Sent};
 pub use restore::Past;
-pub use watch::{News, Watch};
+pub use watch::{News, OneShot, Watch};
 
 use crate::checker::{Checker, Operation};
 use crate::random::Random;
@@ -76,6 +76,9 @@ pub struct Inner {
     outage_until: Micros,
     /// Every path that was written since somebody began to watch.
     written: Option<Vec<String>>,
+    watchers: Vec<watch::Watcher>,
+    /// When a fault last hit, or will be over.
+    pub troubled_until: Micros,
     pub counts: Counts,
     /// Checks every transaction.
     pub checker: Checker,
@@ -129,6 +132,8 @@ impl World {
             clock_offset: 0,
             outage_until: 0,
             written: None,
+            watchers: Vec::new(),
+            troubled_until: 0,
             counts: Counts::default(),
             checker,
             trace: Trace {
@@ -206,6 +211,14 @@ impl World {
     /// Keeps clients from connecting for a while, and breaks every connection.
     pub fn outage(&self, span: Micros) {
         self.with(|inner| inner.begin_outage(span));
+    }
+
+    /// Ends a client's session at once.
+    pub fn expire_client(&self, client: ClientId) {
+        self.with(|inner| {
+            inner.troubled_until = inner.troubled_until.max(inner.now);
+            inner.expire_session(inner.clients[client.0].session);
+        });
     }
 
     /// Ends a session at once, as a server may.

@@ -93,7 +93,18 @@ pub(super) struct Waiting {
 impl World {
     /// Opens a session; `None` while no server can be reached.
     pub fn open(&self, who: Who, timeout: Micros) -> Option<ClientId> {
-        self.with(|inner| inner.open(who, timeout))
+        self.with(|inner| inner.open(who, timeout, None))
+    }
+
+    /// Continues the session of a process that has died; `None` if it has expired, or no server can be reached.
+    pub fn resume(&self, dead: ClientId) -> Option<ClientId> {
+        self.with(|inner| {
+            inner.open(
+                inner.clients[dead.0].who,
+                inner.clients[dead.0].timeout,
+                Some(dead),
+            )
+        })
     }
 
     /// Sends a request; the returned value is polled for the answer.
@@ -166,17 +177,23 @@ impl World {
 }
 
 impl Inner {
-    fn open(&mut self, who: Who, timeout: Micros) -> Option<ClientId> {
+    fn open(&mut self, who: Who, timeout: Micros, dead: Option<ClientId>) -> Option<ClientId> {
         if self.now < self.outage_until {
             return None;
         }
-        let connect = Connect {
+        let mut connect = Connect {
             last_zxid_seen: 0,
             timeout: (timeout / MILLISECOND) as i32,
             session: SessionId::NONE,
             password: vec![0; 16],
             read_only: false,
         };
+        if let Some(dead) = dead.map(|dead| &mut self.clients[dead.0]) {
+            (connect.session, connect.password) = (dead.session, dead.password.to_vec());
+            // The server drops what is still on the old connection.
+            dead.epoch += 1;
+            self.database.disconnect(dead.connection);
+        }
         let now = self.clock();
         let Connected::Open {
             connection,
@@ -185,7 +202,7 @@ impl Inner {
             timeout,
         } = self.database.connect(&connect, [127, 0, 0, 1].into(), now)
         else {
-            unreachable!("a new session opens");
+            return None;
         };
         let owner = self.current;
         let name = self.tasks[owner.0].name.clone();
@@ -372,6 +389,7 @@ impl Inner {
                 for _ in 0..at.outbox.len() {
                     self.queue_delivery(client, 0);
                 }
+                self.fire_watches(Some(client));
             }
             // A client library tries until it gives up.
             Connected::Ahead if !gives_up => {
@@ -399,10 +417,12 @@ impl Inner {
         for ticket in waiting {
             self.resolve(ticket, Err(Lost::Session));
         }
+        self.fire_watches(None);
     }
 
     pub(super) fn begin_outage(&mut self, span: Micros) {
         self.outage_until = self.now + span;
+        self.troubled_until = self.troubled_until.max(self.outage_until);
         self.trace(|| format!("no server for {} ms", span / MILLISECOND));
         for client in (0..self.clients.len()).map(ClientId) {
             self.break_connection(client);

@@ -146,10 +146,14 @@ impl Inner {
                     .map(|change| path_of(change).to_owned());
                 written.extend(paths);
             }
+            for change in &transaction.changes {
+                self.report_write(path_of(change));
+            }
+            self.fire_watches(None);
         }
     }
 
-    fn expire_session(&mut self, session: memkeeper::database::SessionId) {
+    pub(super) fn expire_session(&mut self, session: memkeeper::database::SessionId) {
         let now = self.clock();
         self.trace(|| format!("session {:x} is ended by the server", session.0));
         self.database.expire(session, now);

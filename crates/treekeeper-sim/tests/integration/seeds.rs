@@ -1,4 +1,4 @@
-//! Seeds of the simulator, none of which may show a violation of I1 to I14, or of S1 to S8 of daemons.
+//! Seeds of the simulator, none of which may show a violation of I1 to I14, of S1 to S10 of daemons, or of A1 to A5 of agents.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 
@@ -8,7 +8,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 40] = [
+const FLOORS: [(&str, u64); 48] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -44,6 +44,14 @@ const FLOORS: [(&str, u64); 40] = [
     ("restored: a single server", 200),
     ("restored: an ensemble", 200),
     ("refused by a server that is behind", 500),
+    ("agent: killed in a deploy", 100),
+    ("agent: rebooted", 100),
+    ("agent: session expired in a deploy", 100),
+    ("agent: waited for a canary", 500),
+    ("agent: waited for a lock without a session", 30),
+    ("agent: waited for a slot", 300),
+    ("agent: waited for its twin", 10),
+    ("agent: waited in a queue", 300),
     ("daemon: hooks", 500),
     ("daemon: crashed", 100),
     ("daemon: healed", 300),

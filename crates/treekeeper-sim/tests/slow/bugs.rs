@@ -2,6 +2,7 @@
 //!
 //! A checker that finds none of them proves nothing by finding nothing in the product.
 
+use clap::ValueEnum;
 use treekeeper_sim::sabotage::Bug;
 use treekeeper_sim::{Options, programme};
 
@@ -10,9 +11,9 @@ const SEEDS_MAX: u64 = 60_000;
 
 #[test]
 fn every_bug_on_purpose_is_found() {
-    let mut missed = Vec::new();
+    let (all, mut missed) = (Bug::value_variants(), Vec::new());
     println!("{:<28} {:<12} seeds needed", "bug", "found by");
-    for bug in Bug::ALL {
+    for &bug in all {
         let options = Options {
             bug: Some(bug),
             ..Options::default()
@@ -28,10 +29,6 @@ fn every_bug_on_purpose_is_found() {
             None => missed.push(bug),
         }
     }
-    println!(
-        "bugs caught: {} of {}",
-        Bug::ALL.len() - missed.len(),
-        Bug::ALL.len()
-    );
+    println!("bugs caught: {} of {}", all.len() - missed.len(), all.len());
     assert!(missed.is_empty(), "not found in {SEEDS_MAX} seeds: {missed:?}");
 }

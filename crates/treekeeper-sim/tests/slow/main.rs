@@ -2,4 +2,3 @@
 
 mod bugs;
 mod protocol;
-mod rollouts;

@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::model::printable;
-use treekeeper_core::model::secret::masked_text;
+use treekeeper_core::convergence::Failed;
 
 use super::leftover;
 use super::output::{OUTPUT, Output};
@@ -42,39 +41,6 @@ impl Order {
             words: words.to_vec(),
             ..self.clone()
         }
-    }
-}
-
-/// Why a command has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failed {
-    pub message: String,
-    /// The end of what it printed, masked.
-    pub tail: String,
-}
-
-impl Failed {
-    /// Returns a failure of no command.
-    pub fn new(message: impl Into<String>) -> Failed {
-        Failed {
-            message: masked_text(&message.into()),
-            tail: String::new(),
-        }
-    }
-
-    /// Returns the same as the reason for something else.
-    pub fn about(self, what: &str) -> Failed {
-        Failed {
-            message: format!("{what}: {}", self.message),
-            ..self
-        }
-    }
-
-    /// Returns it in one line: how it ended, and the last line that the command printed; safe to print.
-    pub fn line(&self) -> String {
-        let said = self.tail.lines().next_back();
-        let said = said.map(|line| format!(": {}", printable(line)));
-        format!("{}{}", printable(&self.message), said.unwrap_or_default())
     }
 }
 

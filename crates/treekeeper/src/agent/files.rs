@@ -6,11 +6,11 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use treekeeper_core::convergence::Failed;
 use treekeeper_core::convergence::content::Subtree;
 use treekeeper_core::convergence::rendering::render;
 use treekeeper_core::model::{ZnodePath, printable};
 
-use super::command::Failed;
 use super::destination::Destination;
 use crate::app::agent_file::FileSettings;
 use crate::app::private_file::replace;
@@ -108,7 +108,9 @@ pub fn install(
     for (path, staged) in new {
         staged.take_place().map_err(|error| cannot_write(path, &error))?;
     }
-    reloads(files, &pending).iter().try_for_each(|words| run(words))?;
+    for words in reloads(files, &pending) {
+        run(&words).map_err(|failed| failed.about("a reload has failed"))?;
+    }
     // If it stays, the next deploy reloads in vain.
     let _ = fs::remove_file(list);
     Ok(())

@@ -9,6 +9,7 @@ use std::{env, fs};
 use rustix::fs::{Access, access};
 use serde::Serialize;
 use treekeeper_core::convergence::{Rest, Step};
+use treekeeper_core::exchange::watch_hosts;
 use treekeeper_core::model::{ClusterVersion, DataVersion, printable, quoted};
 
 use super::destination::{Destination, writable_directory};
@@ -17,7 +18,7 @@ use super::run_directory::convergence_in;
 use super::sources::{Sources, Unread};
 use crate::app::Problem;
 use crate::app::agent::AgentSettings;
-use crate::zk::{self, Session, SessionOptions};
+use crate::zk::{Session, SessionOptions};
 
 /// How often the tree is read again if `/hosts` changes meanwhile.
 const READS_MAX: usize = 5;
@@ -128,7 +129,7 @@ async fn preview_on(
     let hosts = connection.hosts.clone().unwrap_or_default();
     let convergence = convergence_in(&settings.run_directory);
     for _ in 0..READS_MAX {
-        let (node, _) = zk::watch_hosts(session, hosts.path()).await?;
+        let (node, _) = watch_hosts(session, hosts.path()).await?;
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
         let mut sources = match step {
@@ -141,7 +142,7 @@ async fn preview_on(
                 .refreshed(session, (hosts.path(), at), &settings.files)
                 .await
             {
-                Ok(sources) => sources,
+                Ok(read) => read.unwrap_or(sources),
                 Err(Unread::Overtaken) => continue,
                 Err(Unread::Failed(failed)) => return Err(Problem::error(failed.message)),
                 Err(Unread::Session(error)) => return Err(error.into()),

@@ -4,13 +4,16 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use tokio_util::sync::CancellationToken;
+use treekeeper_core::convergence::{Convergence, Failed};
+use treekeeper_core::exchange::agent::Watch;
+use treekeeper_core::exchange::{Client, Found};
+use treekeeper_core::model::cluster::STATE_PATH;
 use treekeeper_core::model::{DataVersion, Value};
 
-use super::command::{self, Failed};
+use super::command;
 use super::run_directory::repair_error_in;
 use super::sources::{Sources, Unread};
-use super::{Agent, files};
+use super::{Agent, files, rules};
 use crate::app::agent::AgentSettings;
 use crate::app::agent_file::FileSettings;
 use crate::progress::NOTE;
@@ -45,64 +48,70 @@ impl Upkeep {
 impl Agent {
     /// Takes the subtrees that treekeeper has changed without a new version, and those of files that are new. The host must
     /// run the version that `/hosts` has at this data version.
-    pub(super) async fn refresh(&mut self, session: &Session, at: DataVersion) -> Result<(), ZkError> {
+    pub(super) async fn refresh_sources(
+        &mut self,
+        session: &Session,
+        at: DataVersion,
+    ) -> Result<Option<Watch<Self>>, ZkError> {
+        let mut synced = None;
+        if !self.settings.files.is_empty() {
+            let (state, watch) = session.watch(STATE_PATH).await?;
+            // A watch on a znode that may not be read would poll.
+            synced = Some(watch).filter(|_| !matches!(state, Found::Refused(_)));
+        }
         let read = self
             .upkeep
             .sources
-            .refreshed(session, (&self.hosts, at), &self.settings.files);
+            .refreshed(session, (&self.rules.hosts, at), &self.settings.files);
         let taken = match read.await {
-            Ok(read) if read == self.upkeep.sources => Ok(()),
-            Ok(read) => read
+            Ok(None) => Ok(()),
+            Ok(Some(read)) => read
                 .keep(self.directory.path())
                 .map(|()| self.upkeep = Upkeep::new(read)),
-            Err(Unread::Overtaken) => return Ok(()),
+            Err(Unread::Overtaken) => return Ok(synced),
             Err(Unread::Failed(failed)) => Err(failed),
             Err(Unread::Session(error)) => return Err(error),
         };
         self.upkeep.unread = taken.err().map(|failed| failed.line());
-        Ok(())
+        Ok(synced)
     }
 
-    /// Compares the files with the kept subtrees if it is time, and repairs them.
-    pub(super) async fn repair_if_due(&mut self, cancel: &CancellationToken) {
+    /// Compares the files with the kept subtrees if it is time, and repairs them; returns why they are not right.
+    pub(super) async fn repair_if_due(&mut self, convergence: &Convergence) -> Option<String> {
         if self.upkeep.due <= Instant::now() {
             self.upkeep.due = Instant::now() + PERIOD;
-            let repaired = self.repair(cancel).await;
-            self.upkeep.unrepaired = repaired
-                .err()
-                .filter(|_| !cancel.is_cancelled())
+            let failed = self.repair_files(convergence).await.err();
+            self.upkeep.unrepaired = failed
+                .filter(|_| !self.cancel.is_cancelled())
                 .map(|failed| failed.line());
         }
         let error = self.upkeep.unread.clone().or(self.upkeep.unrepaired.clone());
-        if let Some(why) = error.as_ref().filter(|_| error != self.record.repair_error) {
+        if self.directory.write_repair_error(error.as_deref())
+            && let Some(why) = &error
+        {
             tracing::warn!(target: NOTE, "the files are not repaired: {why}");
         }
-        self.note_repair(error);
+        error
     }
 
     /// Notes that a deploy has made the files right.
     pub(super) fn note_installed(&mut self) {
         (self.upkeep.unread, self.upkeep.unrepaired) = (None, None);
         self.upkeep.due = Instant::now() + PERIOD;
-        self.note_repair(None);
+        self.directory.write_repair_error(None);
     }
 
-    fn note_repair(&mut self, error: Option<String>) {
-        self.directory.write_repair_error(error.as_deref());
-        self.record.repair_error = error;
-    }
-
-    async fn repair(&self, cancel: &CancellationToken) -> Result<(), Failed> {
+    async fn repair_files(&self, convergence: &Convergence) -> Result<(), Failed> {
         let files = files::rendered(&self.settings.files, &self.upkeep.sources.subtrees)?;
         let wrong = files.iter().filter(|file| file.differs());
         let wrong: Vec<String> = wrong.map(|file| file.settings.name()).collect();
         let directory = self.directory.path().to_owned();
         // The reloads that a failed deploy has left are for the next deploy.
-        if wrong.is_empty() && (self.convergence.is_torn() || files::pending(&directory).is_empty()) {
+        if wrong.is_empty() && (convergence.is_torn() || files::pending(&directory).is_empty()) {
             return Ok(());
         }
-        let order = self.order(self.convergence.own().unwrap_or(&Value::Null));
-        let cancel = cancel.clone();
+        let order = self.order(convergence.own().unwrap_or(&Value::Null), convergence.own());
+        let cancel = self.cancel.clone();
         let installed = tokio::task::spawn_blocking(move || {
             let run = |words: &[String]| command::run(&order.with(words), &directory, &cancel);
             files::install(&files, &directory, run, || Ok(()))
@@ -132,6 +141,7 @@ impl Agent {
             metrics: old.metrics,
             ..new.clone()
         };
+        self.rules = rules(&self.settings, &self.rules.hosts, &self.directory);
         tracing::info!(target: NOTE, "the configuration was read again");
         if self.settings != new {
             tracing::warn!(target: NOTE, "host, role, run_directory, session_timeout and metrics change only with a restart");

@@ -8,9 +8,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use treekeeper_core::convergence::Convergence;
 use treekeeper_core::convergence::monitor::Status;
-use treekeeper_core::model::{ClusterVersion, Value, json_value, write_json};
+use treekeeper_core::convergence::{Convergence, WAITING, status_word};
+use treekeeper_core::model::{Value, json_value, write_json};
 
 use crate::app::Problem;
 use crate::app::file_error::FileError;
@@ -22,10 +22,6 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const SESSION: &str = "session";
 /// Says why the rendered files could not be repaired, as long as that is so.
 const REPAIR_ERROR: &str = "repair_error";
-/// The status while a deploy has to wait: nothing of the version is there yet.
-pub const WAITING: &str = "waiting";
-/// The status while files are written and commands run.
-pub const DEPLOYING: &str = "deploying";
 
 /// The session of the agent that runs here, or ran until it was killed.
 #[derive(Serialize, Deserialize)]
@@ -38,6 +34,8 @@ struct KeptSession {
 /// The directory, locked as long as this lives.
 pub struct RunDirectory {
     path: PathBuf,
+    /// What this agent last wrote to [`REPAIR_ERROR`].
+    repair_error: Option<Option<String>>,
     _lock: File,
 }
 
@@ -75,6 +73,7 @@ impl RunDirectory {
         noted.map_err(|error| FileError::writing(&file, error))?;
         Ok(RunDirectory {
             path: path.to_owned(),
+            repair_error: None,
             _lock: lock,
         })
     }
@@ -91,8 +90,7 @@ impl RunDirectory {
 
     /// Returns what continues the session of an agent that was killed here.
     pub fn session(&self, servers: &str) -> Option<SessionKey> {
-        let text = fs::read(self.path.join(SESSION)).ok()?;
-        let kept: KeptSession = serde_json::from_slice(&text).ok()?;
+        let kept = self.kept_session()?;
         let boot = fs::read_to_string(BOOT_ID).ok()?;
         (kept.boot == boot && kept.servers == servers).then_some(kept.key)
     }
@@ -115,9 +113,15 @@ impl RunDirectory {
         }
     }
 
-    /// Forgets a session that has ended.
-    pub fn forget_session(&self) {
-        let _ = fs::remove_file(self.path.join(SESSION));
+    /// Forgets a session that has ended, unless another one has been kept since.
+    pub fn forget_session(&self, id: i64) {
+        if self.kept_session().is_none_or(|kept| kept.key.id == id) {
+            let _ = fs::remove_file(self.path.join(SESSION));
+        }
+    }
+
+    fn kept_session(&self) -> Option<KeptSession> {
+        serde_json::from_slice(&fs::read(self.path.join(SESSION)).ok()?).ok()
     }
 
     /// Remembers the version that runs here.
@@ -137,7 +141,7 @@ impl RunDirectory {
     /// A full disk, a directory that can't be written to.
     pub fn write_status(&self, version: &Value, status: &str) -> Result<(), Problem> {
         let now = jiff::Timestamp::now().as_millisecond();
-        let version = shown(version);
+        let version = status_word(version);
         let record = format!(
             "{}.{:03} {} {version} {status}",
             now / 1_000,
@@ -168,14 +172,20 @@ impl RunDirectory {
         }
     }
 
-    /// Tells the monitor why the files could not be repaired, or that they are right.
-    pub fn write_repair_error(&self, why: Option<&str>) {
+    /// Tells the monitor why the files could not be repaired, or that they are right; returns whether that is news.
+    pub fn write_repair_error(&mut self, why: Option<&str>) -> bool {
+        let is_news = self
+            .repair_error
+            .as_ref()
+            .is_none_or(|known| known.as_deref() != why);
+        self.repair_error = Some(why.map(str::to_owned));
         match why {
-            _ if why == repair_error_in(&self.path).as_deref() => {}
+            _ if !is_news => {}
             // The log and the host's node say it too.
             Some(why) => drop(self.replace(REPAIR_ERROR, why.as_bytes())),
             None => drop(fs::remove_file(self.path.join(REPAIR_ERROR))),
         }
+        is_news
     }
 
     /// Replaces a file, so that readers see the old one or the new one.
@@ -187,28 +197,11 @@ impl RunDirectory {
     }
 }
 
-/// Returns whether a status says that this version is being deployed.
-pub fn says_deploying(status: &str, version: &Value) -> bool {
-    let said = Status::parse(status);
-    said.is_ok_and(|said| said.version == shown(version) && said.status == DEPLOYING)
-}
-
-/// Returns a version as one word.
-fn shown(version: &Value) -> String {
-    let version = ClusterVersion::from_value(version).to_string();
-    version.replace(char::is_whitespace, "_")
-}
-
 /// Returns what the agent of a directory knew of its host.
 pub fn convergence_in(directory: &Path) -> Convergence {
     let text = fs::read_to_string(directory.join("host_version")).unwrap_or_default();
     let version = text.lines().next().and_then(|line| json_value(line.as_bytes()));
-    let mut convergence = Convergence::new(version);
-    let said = Status::parse(&status_in(directory));
-    if said.is_ok_and(|said| !matches!(&*said.status, "done" | WAITING)) {
-        convergence.begun();
-    }
-    convergence
+    Convergence::restored(version, &status_in(directory))
 }
 
 /// Returns why the agent of a directory could not repair its files.

@@ -1,17 +1,18 @@
 //! The subtrees that files are rendered from: read in one version, and kept in the run directory, so that a manual edit of
 //! a znode does not reach the files by itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use treekeeper_core::convergence::Failed;
 use treekeeper_core::convergence::content::{Subtree, linked, property_links};
+use treekeeper_core::exchange::{Client, is_asked_for};
 use treekeeper_core::model::cluster::STATE_PATH;
 use treekeeper_core::model::{DataVersion, ZnodePath};
 use treekeeper_core::operation::Scope;
 
-use super::command::Failed;
 use super::files::cannot_make;
 use crate::app::agent_file::FileSettings;
 use crate::app::private_file::replace;
@@ -68,7 +69,7 @@ impl Sources {
     }
 
     /// Returns the subtrees of `files` in the version that `/hosts` asked for at this data version. Those that it has are
-    /// read again only if the generation has moved.
+    /// read again only if the generation has moved; `None` if nothing has changed.
     ///
     /// A sync writes `/hosts` before it changes the tree in more than one transaction, and the state with each one. So what
     /// was read while both stayed as they were is of one version.
@@ -80,20 +81,23 @@ impl Sources {
         session: &Session,
         (hosts, at): (&ZnodePath, DataVersion),
         files: &[FileSettings],
-    ) -> Result<Sources, Unread> {
+    ) -> Result<Option<Sources>, Unread> {
         let mut read = Sources::default();
         if files.is_empty() {
-            return Ok(read);
+            return Ok((*self != read).then_some(read));
         }
         read.generation = generation(session).await?;
         let has_moved = read.generation.is_some() && read.generation != self.generation;
-        let (mut failed, mut has_read) = (None, false);
+        let wanted: BTreeSet<&ZnodePath> = files.iter().map(|file| &file.from).collect();
+        if !has_moved && wanted.iter().copied().eq(self.subtrees.keys()) {
+            return Ok(None);
+        }
+        let mut failed = None;
         for file in files {
             if read.subtrees.contains_key(&file.from) {
                 continue;
             }
             let known = self.subtrees.get(&file.from).filter(|_| !has_moved);
-            has_read |= known.is_none();
             let found = match known {
                 Some(known) => Ok(known.clone()),
                 None => subtree(session, &file.from).await?,
@@ -103,22 +107,16 @@ impl Sources {
                 Err(why) => failed = failed.or(Some(cannot_make(file, &why))),
             }
         }
-        if has_read
-            && (generation(session).await? != read.generation
-                || !zk::is_asked_for(session, hosts, at).await?)
-        {
+        if generation(session).await? != read.generation || !is_asked_for(session, hosts, at).await? {
             return Err(Unread::Overtaken);
         }
         read.generation = read.generation.or(self.generation);
-        failed.map_or(Ok(read), |failed| Err(Unread::Failed(failed)))
+        failed.map_or(Ok(Some(read)), |failed| Err(Unread::Failed(failed)))
     }
 }
 
 async fn generation(session: &Session) -> Result<Option<u64>, ZkError> {
-    let node = match zk::read_own(session, STATE_PATH).await {
-        Err(ZkError::Denied { .. }) => None,
-        read => read?,
-    };
+    let node = session.get_permitted(STATE_PATH).await?;
     let state = node.and_then(|node| serde_json::from_slice::<serde_json::Value>(&node.data).ok());
     Ok(state.and_then(|state| state["generation"].as_u64()))
 }

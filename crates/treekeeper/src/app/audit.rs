@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::exchange::{Client, append_audit, read_audit};
 use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::printable;
 use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_PATH, order_name};
@@ -11,7 +12,7 @@ use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::conclusion::ActionState;
 
 use super::problem::Problem;
-use crate::zk::{self, Session, SessionOptions, ZkError};
+use crate::zk::{Session, SessionOptions, ZkError};
 
 /// How long writing an entry may take.
 const WRITE_MAX: Duration = Duration::from_secs(3);
@@ -27,7 +28,7 @@ pub fn new_id() -> String {
 /// NoAuth, a lost session, no answer within 3 s.
 pub async fn record(session: &Session, entry: &AuditEntry) -> Result<(), Problem> {
     let data = serde_json::to_vec(entry).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-    in_time(zk::append_audit(session, &entry.id, &data, !entry.is_pending())).await
+    in_time(append_audit(session, &entry.id, &data, !entry.is_pending())).await
 }
 
 /// Appends an entry on a session of its own.
@@ -37,8 +38,8 @@ pub async fn record(session: &Session, entry: &AuditEntry) -> Result<(), Problem
 pub async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Result<(), Problem> {
     let session = in_time(Session::open(connection)).await?;
     // A failed command leaves nothing behind on an ensemble that treekeeper has never used.
-    let is_foreign = entry.state != ActionState::Succeeded
-        && matches!(in_time(zk::read_own(&session, OWN_PATH)).await, Ok(None));
+    let is_foreign =
+        entry.state != ActionState::Succeeded && matches!(in_time(session.get(OWN_PATH)).await, Ok(None));
     let recorded = if is_foreign {
         Ok(())
     } else {
@@ -95,7 +96,7 @@ async fn is_queued(session: &Session, entry: &AuditEntry) -> Result<bool, ZkErro
     } else {
         order_name(&entry.id)
     };
-    Ok(zk::list_own(session, REQUESTS_PATH).await?.contains(&name))
+    Ok(session.children(REQUESTS_PATH).await?.contains(&name))
 }
 
 /// Reads entries; one that is pending and no longer queued has an unknown outcome.
@@ -120,7 +121,7 @@ async fn settled(session: &Session, id: Option<&str>) -> Result<AuditReport, ZkE
 /// Reads entries, one for each action: the final one if there are several.
 async fn read(session: &Session, id: Option<&str>) -> Result<AuditReport, ZkError> {
     let (mut report, mut places) = (AuditReport::default(), BTreeMap::new());
-    for data in zk::read_audit(session, id).await? {
+    for data in read_audit(session, id).await? {
         let Ok(entry) = serde_json::from_slice::<AuditEntry>(&data) else {
             report.unreadable += 1;
             continue;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::exchange::{Remembered, forget_host, free_slots_of, leave_rollout, remember_host};
 use treekeeper_core::gate::{Expected, HostRules};
 use treekeeper_core::model::cluster::{Drained, Enrolment};
 use treekeeper_core::model::printable;
@@ -15,7 +16,7 @@ use super::config::{GateKey, HostsKeys};
 use super::duration::duration;
 use super::problem::Problem;
 use super::repository::Repository;
-use crate::zk::{self, Remembered, Session};
+use crate::zk::{self, Session};
 
 /// Other versions whose distance is counted, by a run of git each: the hosts of a cluster have one or two.
 const VERSIONS_MAX: usize = 10;
@@ -113,12 +114,12 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
         })
     };
     check(host)?;
-    match zk::remember_host(session, host, change).await? {
+    match remember_host(session, host, change).await? {
         Remembered::Written => {
             if by.is_some() {
-                zk::leave_rollout(session, host).await?;
+                leave_rollout(session, host).await?;
                 if !is_there(session, host).await? {
-                    zk::free_slots_of(session, host, None).await?;
+                    free_slots_of(session, host, None).await?;
                 }
             }
             Ok(true)
@@ -139,10 +140,10 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
         return Err(Problem::error(message).with_hint("stop its agent first"));
     }
     // Nobody has to wait for a deploy of it.
-    let was_canary = zk::leave_rollout(session, host).await?;
-    zk::free_slots_of(session, host, None).await?;
+    let was_canary = leave_rollout(session, host).await?;
+    free_slots_of(session, host, None).await?;
     // The original's agents are not remembered, and can be canaries.
-    match zk::forget_host(session, host).await? || was_canary {
+    match forget_host(session, host).await? || was_canary {
         true => Ok(()),
         false => Err(unknown(host)),
     }

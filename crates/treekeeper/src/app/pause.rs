@@ -1,6 +1,7 @@
 //! Pauses with an end: what people hold for a while, for every daemon of the cluster.
 
 use treekeeper_core::code::Code;
+use treekeeper_core::exchange::{Client, write_own};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pause, Pauses};
 use treekeeper_core::model::quoted;
@@ -11,7 +12,7 @@ use treekeeper_core::report::counted;
 
 use super::duration;
 use super::problem::Problem;
-use crate::zk::{self, Session, ZkError};
+use crate::zk::{Session, ZkError};
 
 /// Attempts when others pause at the same time.
 const TRIES_MAX: usize = 5;
@@ -21,7 +22,7 @@ const TRIES_MAX: usize = 5;
 /// # Errors
 /// Data that are none of ours; NoAuth, a lost session.
 pub async fn pauses(session: &Session) -> Result<Pauses, Problem> {
-    match zk::read_own(session, PAUSES_PATH).await? {
+    match session.get(PAUSES_PATH).await? {
         Some(node) => read(&node.data),
         None => Ok(Pauses::default()),
     }
@@ -78,21 +79,16 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
 /// See [`pause`].
 pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Result<Pauses, Problem> {
     for _ in 0..TRIES_MAX {
-        let found = zk::read_own(session, PAUSES_PATH).await?;
+        let found = session.get(PAUSES_PATH).await?;
         let (kept, version) = match &found {
-            Some(node) => (read(&node.data)?, Some(node.version)),
+            Some(node) => (read(&node.data)?, Some(node.stat.data_version())),
             None => (Pauses::default(), None),
         };
         let pauses = change(&kept);
         if pauses.len() > PAUSES_MAX {
             return Err(Problem::refused(format!("there are {PAUSES_MAX} pauses already")));
         }
-        let data = pauses.to_bytes();
-        let is_written = match version {
-            Some(version) => zk::write_own(session, PAUSES_PATH, &data, version).await?,
-            None => zk::create_own(session, PAUSES_PATH, &data).await?,
-        };
-        if is_written {
+        if write_own(session, PAUSES_PATH, &pauses.to_bytes(), version).await? {
             return Ok(kept);
         }
     }
@@ -123,10 +119,8 @@ pub async fn held(session: &Session) -> Result<Vec<ZnodePath>, ZkError> {
 
 /// Returns the data of one of our nodes; nothing if it is absent or may not be read.
 async fn permitted(session: &Session, path: &str) -> Result<Vec<u8>, ZkError> {
-    match zk::read_own(session, path).await {
-        Err(ZkError::Denied { .. }) => Ok(Vec::new()),
-        read => Ok(read?.map(|node| node.data).unwrap_or_default()),
-    }
+    let node = session.get_permitted(path).await?;
+    Ok(node.map(|node| node.data.to_vec()).unwrap_or_default())
 }
 
 fn read(data: &[u8]) -> Result<Pauses, Problem> {

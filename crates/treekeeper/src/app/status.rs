@@ -8,8 +8,8 @@ use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::remedy::Look;
 use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::{Depth, KnownCommits, Outcome, Receipt, Timestamp};
-use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
+use treekeeper_core::operation::{Depth, KnownCommits, Timestamp};
+use treekeeper_core::report::drift::{Compared, NoDrift};
 use treekeeper_core::report::status::AheadReport;
 
 use super::pause;
@@ -86,15 +86,6 @@ pub fn ahead(
 fn milliseconds(time: SystemTime) -> i64 {
     let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
-}
-
-/// Returns the measured drift.
-pub fn measured(receipt: &Receipt) -> Drift {
-    match (&receipt.outcome, &receipt.plan) {
-        (Outcome::Planned, Some(plan)) => Drift::Known(plan.counts()),
-        (Outcome::Failed(failure), _) => Drift::Unknown(NoDrift::Failed(failure.message.clone())),
-        _ => Drift::Unknown(NoDrift::Unplannable),
-    }
 }
 
 /// Returns the deployed commit, to compare the live tree with.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::exchange::{Client, create_own};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::order::{Hold, Order, What};
 use treekeeper_core::model::pauses::Pause;
@@ -173,7 +174,7 @@ async fn on_session(link: &mut Link, order: &Order, id: &str) -> Result<Taken, P
 /// Queues an order for the leader.
 async fn queue(link: &Link, order: &Order, id: &str) -> Result<Taken, Problem> {
     let session = link.session();
-    if zk::list_own(session, REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
+    if session.children(REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
         return Err(Problem::busy(format!(
             "{REQUESTS_MAX} actions wait for the leader already"
         )));
@@ -189,7 +190,7 @@ async fn queue(link: &Link, order: &Order, id: &str) -> Result<Taken, Problem> {
         order: Box::new(order.clone()),
     };
     let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-    match zk::create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
+    match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
         Ok(false) if is_abort => Ok(Taken::Done(Conclusion::done(
             "Nothing to do: another abort is queued already.",
         ))),

@@ -10,12 +10,12 @@ use treekeeper_core::operation::{Depth, Outcome, Receipt};
 use treekeeper_core::plan::{Change, Counts, Plan};
 use treekeeper_core::reconciler::{self, Bounds, Ending, Event};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
-use treekeeper_core::report::ending;
+use treekeeper_core::report::ending::{self, ended};
 use treekeeper_core::report::reply::OutcomeWord;
 
-use super::look::{ended, now};
+use super::look::now;
 use super::{Daemon, Notice};
-use crate::app::{Problem, status, sync};
+use crate::app::{Problem, sync};
 use crate::engine::Link;
 use crate::progress::NOTE;
 use crate::zk::{self, Session, WatchedChanges, Watching, ZkError};
@@ -46,7 +46,7 @@ impl Daemon {
         let receipt = self.measure(&deployed, None, link, cancel).await;
         link.hash_ahead();
         self.note_roots(&receipt);
-        let (drift, mut heals) = (status::measured(&receipt), Vec::new());
+        let (drift, mut heals) = (Drift::measured(&receipt), Vec::new());
         if drift.is_found() && compared(link).await?.as_ref() != Ok(&deployed) {
             // Somebody has deployed meanwhile: what was read is of two commits.
             self.hear(Event::CompareBy(self.now()));
@@ -57,7 +57,7 @@ impl Daemon {
             heals = self.heal(&bounds, &deployed, &receipt, link, cancel).await?;
         }
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
-            let left = status::measured(&self.measure(&deployed, None, link, cancel).await);
+            let left = Drift::measured(&self.measure(&deployed, None, link, cancel).await);
             self.found(left).await;
         }
         Ok((ended(heals.last().unwrap_or(&receipt)), heals))
@@ -106,7 +106,7 @@ impl Daemon {
             return true;
         };
         let receipt = self.measure(&deployed, changes.common(), link, cancel).await;
-        let measured = status::measured(&receipt);
+        let measured = Drift::measured(&receipt);
         // Nothing had drifted, so this is all of the drift. One that is healed at once is never published.
         let is_news = measured.is_found()
             && matches!(self.drift(), Drift::Known(_))
@@ -134,7 +134,10 @@ impl Daemon {
 
     /// Notes the drift that a sync has left.
     pub(super) fn note_deployed(&mut self, plan: &Plan) {
-        self.heals.iter_mut().for_each(|heals| heals.deployed(plan));
+        self.replica
+            .heals
+            .iter_mut()
+            .for_each(|heals| heals.deployed(plan));
         self.drifted = paths(&plan.left);
         if let Some((cluster, _)) = &mut self.known.cluster {
             cluster.drift = Drift::Known(Counts::of(&plan.left));

@@ -5,10 +5,11 @@ use std::time::Instant;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
+use treekeeper_core::exchange::Replica;
 use treekeeper_core::model::printable;
 use treekeeper_core::operation::{Denial, Outcome, Receipt, Right, Timestamp};
 use treekeeper_core::plan::{Change, Mark, Plan};
-use treekeeper_core::reconciler::{Bounds, Event, HEALS_PATH, Heals};
+use treekeeper_core::reconciler::{Bounds, Event, Heals};
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::ending;
 
@@ -77,14 +78,12 @@ impl Daemon {
         let (began, now) = (Instant::now(), self.now());
         let mut heals = self.heals(link.session()).await?.clone();
         heals.healed(marks.clone(), now);
-        // Noted before it is done: this daemon may die in between.
-        let kept = heals.to_bytes(now, Timestamp::now());
-        zk::put_own(link.session(), HEALS_PATH, &kept).await?;
+        Replica::keep_heals(link.session(), &heals, now, Timestamp::now()).await?;
         let job = sync::heal(&self.syncer, &self.repository, deployed, marks);
         let receipt = self.drive(job, link, cancel).await;
         if receipt.transactions > 0 {
             // Also what was sent without an answer may have reverted them.
-            self.heals = Some(heals);
+            self.replica.heals = Some(heals);
         }
         self.measures.healed(&receipt, began);
         self.announce(Notice::Healed(Box::new(receipt.clone()))).await;
@@ -94,14 +93,7 @@ impl Daemon {
     /// Returns what was healed within the last hour, also by the leader before.
     pub(super) async fn heals(&mut self, session: &Session) -> Result<&mut Heals, Problem> {
         let now = self.now();
-        Ok(match &mut self.heals {
-            Some(heals) => heals,
-            unread => {
-                let left = zk::read_own(session, HEALS_PATH).await?;
-                let left = left.map(|left| Heals::inherited(&left.data, now, Timestamp::now()));
-                unread.insert(left.unwrap_or_default())
-            }
-        })
+        Ok(self.replica.heals(session, now, Timestamp::now()).await?)
     }
 }
 

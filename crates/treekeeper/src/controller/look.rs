@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{Revision, utc};
 use treekeeper_core::operation::{self, Mode, Outcome, Receipt, Timestamp};
-use treekeeper_core::reconciler::{Ending, Event};
+use treekeeper_core::reconciler::Event;
 use treekeeper_core::report::ending;
 
 use super::measures::Remote;
@@ -176,16 +176,6 @@ impl Daemon {
             }
             let _ = self.notices.send(Notice::Log(event)).await;
         }
-    }
-}
-
-/// Returns what an ending means to the reconciler.
-pub(super) fn ended(receipt: &Receipt) -> Ending {
-    match &receipt.outcome {
-        Outcome::InSync | Outcome::Planned | Outcome::Applied => Ending::Succeeded,
-        Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => Ending::Blocked,
-        outcome if ending::needs_another_commit(outcome) => Ending::Rejected,
-        _ => Ending::Failed,
     }
 }
 

@@ -28,9 +28,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::exchange::Replica;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::ZnodePath;
-use treekeeper_core::reconciler::{Event, Heals, Moment, Reconciler, Schedule, Step};
+use treekeeper_core::reconciler::{Event, Moment, Reconciler, Schedule, Step};
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::known::Known;
 
@@ -91,10 +92,7 @@ pub struct Daemon {
     synced: Option<Revision>,
     /// Its roots that the state does not list.
     unlisted_roots: Vec<String>,
-    /// What was healed; a new leader reads first what the one before has left.
-    heals: Option<Heals>,
-    /// The session that last took part in the election.
-    candidate: Option<i64>,
+    replica: Replica,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// What waits for the leader, which this replica is.
@@ -165,8 +163,7 @@ impl Daemon {
             compared: None,
             synced: None,
             unlisted_roots: Vec::new(),
-            heals: None,
-            candidate: None,
+            replica: Replica::default(),
             drifted: Arc::default(),
             orders: VecDeque::new(),
             aborts,

@@ -242,7 +242,7 @@ impl Observer {
             .run_until_cancelled(status::deployed(link.session()))
             .await?
             .ok()?;
-        (after == deployed).then(|| status::measured(&receipt))
+        (after == deployed).then(|| Drift::measured(&receipt))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::exchange::Client;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::order::{Order, What};
 use treekeeper_core::model::{ClusterVersion, Intent, Revision, ZnodePath};
@@ -78,7 +79,8 @@ impl Daemon {
             self.conclude(link.session(), &queued, &ended).await;
         }
         let path = format!("{REQUESTS_PATH}/{}", order_name(&queued.id));
-        Ok(zk::delete_own(link.session(), &path).await?)
+        link.session().delete(&path).await?;
+        Ok(())
     }
 
     /// Records how an action ended, unless another leader has done that meanwhile.

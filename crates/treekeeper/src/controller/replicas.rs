@@ -1,19 +1,19 @@
 //! What a daemon has to do with the others of its cluster: who leads, what is asked of the leader, and what is held.
 
+use treekeeper_core::exchange::{Client, Elected};
+use treekeeper_core::model::ClusterVersion;
 use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::lock_queue::Syncer as Candidate;
 use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::pauses::Pause;
-use treekeeper_core::model::{ClusterVersion, printable};
 use treekeeper_core::operation::{Failure, Timestamp};
-use treekeeper_core::reconciler::requests::{LOOK, REQUESTS_PATH, Request};
-use treekeeper_core::reconciler::{Ending, Event, Holds, Moment, Role};
+use treekeeper_core::reconciler::requests::Request;
+use treekeeper_core::reconciler::{Event, Holds, Moment, Role};
 use treekeeper_core::report::activity::ActivityKind;
 
 use super::notice::aborted;
 use super::{Daemon, Note, Notice, Queued};
 use crate::app::{Problem, pause};
-use crate::zk::{self, Elected, Session, ZkError};
+use crate::zk::{Session, ZkError};
 
 impl Daemon {
     /// Takes part in the election, and reads what people ask and hold.
@@ -27,11 +27,7 @@ impl Daemon {
             self.syncer.actor,
             std::process::id()
         );
-        if self.candidate.replace(session.id()) != Some(session.id()) {
-            // Another daemon may have led meanwhile, also if the session was replaced within an operation.
-            self.heals = None;
-        }
-        let elected = match zk::elect(session, data.as_bytes()).await {
+        let elected = match self.replica.elect(session, data.as_bytes()).await {
             // Whoever may only read never leads.
             Err(ZkError::Denied { .. }) => {
                 self.elected(Role::Standby).await;
@@ -39,11 +35,11 @@ impl Daemon {
             }
             elected => elected?,
         };
-        self.known.leader = leader(&elected);
+        self.known.leader.clone_from(&elected.leader);
         self.elected(elected.role).await;
         self.hold(session, cluster).await;
         if elected.role == Role::Leader {
-            self.read_requests(session, elected.since_ms).await?;
+            self.read_requests(session, &elected).await?;
         }
         Ok(())
     }
@@ -51,9 +47,6 @@ impl Daemon {
     async fn elected(&mut self, role: Role) {
         self.hear(Event::Elected(role));
         let is_standby = role == Role::Standby;
-        if is_standby {
-            self.heals = None;
-        }
         if std::mem::replace(&mut self.known.is_standby, is_standby) != is_standby {
             self.announce(Notice::Elected(role)).await;
         }
@@ -95,17 +88,8 @@ impl Daemon {
     }
 
     /// Reads what is asked of the leader; orders are forgotten when they are carried out.
-    async fn read_requests(&mut self, session: &Session, leading_since_ms: i64) -> Result<(), Problem> {
-        let mut found = Vec::new();
-        for name in zk::list_own(session, REQUESTS_PATH).await? {
-            let path = format!("{REQUESTS_PATH}/{name}");
-            let Some(node) = zk::read_own(session, &path).await? else {
-                continue;
-            };
-            let request = Request::of(&name, &node.data, node.created_ms, leading_since_ms);
-            found.push((node.created_ms, path, request));
-        }
-        found.sort_by(|(at, path, _), (other_at, other, _)| (at, path).cmp(&(other_at, other)));
+    async fn read_requests(&mut self, session: &Session, elected: &Elected) -> Result<(), Problem> {
+        let found = elected.requests(session).await?;
         self.orders.clear();
         for (created_ms, path, request) in found {
             let queued = |id, order| Queued {
@@ -136,23 +120,11 @@ impl Daemon {
                 }
                 Request::Abort(None) | Request::Unknown => {}
             }
-            zk::delete_own(session, &path).await?;
+            session.delete(&path).await?;
         }
         self.hear(Event::Ordered(self.orders.len()));
         Ok(())
     }
-
-    /// Lets the leader know that the branch may have moved.
-    pub(super) async fn forward(&self, session: &Session) -> Result<Ending, Problem> {
-        zk::create_own(session, &format!("{REQUESTS_PATH}/{LOOK}"), b"").await?;
-        Ok(Ending::Succeeded)
-    }
-}
-
-/// Returns who leads, safe to print.
-fn leader(elected: &Elected) -> Option<String> {
-    let data = String::from_utf8_lossy(&elected.leader);
-    Candidate::of(&data).map(|candidate| printable(&candidate.by).into_owned())
 }
 
 /// Returns the failure of work that needs the session that is gone.

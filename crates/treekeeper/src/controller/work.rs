@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::exchange::Replica;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::operation::{Failure, Mode, Timestamp};
 use treekeeper_core::reconciler::{Bounds, Ending, Event, Work};
 use treekeeper_core::report::drift::Compared;
+use treekeeper_core::report::ending::ended;
 use treekeeper_core::report::status::StatusReport;
 
-use super::look::{ended, now};
+use super::look::now;
 use super::observer::Observer;
 use super::replicas::no_session;
 use super::{Daemon, Notice, Topic};
@@ -154,7 +156,9 @@ impl Daemon {
             }
             Work::Glance => self.glance(changes, link, cancel).await,
             Work::Obey => self.obey(link, cancel).await.map(|()| Ending::Succeeded)?,
-            Work::Forward => self.forward(link.session()).await?,
+            Work::Forward => Replica::forward(link.session())
+                .await
+                .map(|()| Ending::Succeeded)?,
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use treekeeper_core::exchange::Client;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
 use treekeeper_core::operation::{Depth, Scope};
@@ -120,7 +121,7 @@ impl Link {
         }
         let recalling = async {
             // Any reply comes after the reports of what was written before it.
-            zk::read_own(&self.session, OWN_PATH).await.ok()?;
+            self.session.get(OWN_PATH).await.ok()?;
             self.recall(&request.scope, request.desired.as_ref()).await.ok()?
         };
         let tree = tokio::select! {

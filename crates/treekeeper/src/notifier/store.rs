@@ -1,9 +1,10 @@
 //! The outbox in its znode, as this replica last read or wrote it.
 
+use treekeeper_core::exchange::{Client, write_own};
 use treekeeper_core::model::DataVersion;
 use treekeeper_core::notification::{OUTBOX_PATH, Outbox};
 
-use crate::zk::{Session, SessionOptions, ZkError, create_own, read_own, write_own};
+use crate::zk::{Session, SessionOptions, ZkError};
 
 /// Attempts to write while other replicas do, too.
 const TRIES_MAX: usize = 5;
@@ -29,9 +30,9 @@ impl Store {
     }
 
     async fn read(&mut self) -> Result<(), ZkError> {
-        let found = read_own(&self.session, OUTBOX_PATH).await?;
+        let found = self.session.get(OUTBOX_PATH).await?;
         (self.outbox, self.version) = match found {
-            Some(node) => (Outbox::read(&node.data), Some(node.version)),
+            Some(node) => (Outbox::read(&node.data), Some(node.stat.data_version())),
             None => (Outbox::default(), None),
         };
         Ok(())
@@ -59,17 +60,8 @@ impl Store {
 
     /// Returns the new version; `None` if another replica was faster, or the reply to our own write was lost.
     async fn write(&self, outbox: &Outbox) -> Result<Option<DataVersion>, ZkError> {
-        let data = outbox.data();
-        let (is_ours, version) = match self.version {
-            Some(read) => (
-                write_own(&self.session, OUTBOX_PATH, &data, read).await?,
-                DataVersion(read.0.wrapping_add(1)),
-            ),
-            None => (
-                create_own(&self.session, OUTBOX_PATH, &data).await?,
-                DataVersion(0),
-            ),
-        };
+        let is_ours = write_own(&self.session, OUTBOX_PATH, &outbox.data(), self.version).await?;
+        let version = DataVersion(self.version.map_or(0, |read| read.0.wrapping_add(1)));
         Ok(is_ours.then_some(version))
     }
 

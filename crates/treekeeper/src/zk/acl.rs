@@ -105,7 +105,7 @@ fn parse(entry: &str) -> Result<Acl, String> {
 }
 
 /// The ACLs of some new znodes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct NewAcls {
     /// Of treekeeper's own znodes.
     pub(super) own: Vec<Acl>,

@@ -7,16 +7,18 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use treekeeper_core::exchange::{
-    Ask, Created, Delivery, Exchange, Found, Heard, Multi, Need, NewNode, Read, Step, Write,
+    Ask, Created, Delivery, Exchange, Found, Heard, Kind, Mode, Multi, Need, NewNode, Read, Step, Write,
 };
 use treekeeper_core::model::{ZnodePath, Zxid};
-use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
+use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::NewAcls;
 use super::answer::{found, stat_of};
 use super::error::{about, op_fault};
-use super::node_watch::watch_node;
 use super::{ReadMethod, Session, ZkError, observe};
+
+/// How often a znode is polled that may not be read: servers do not report its changes.
+pub(super) const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The result of one attempt, apart from the deadline.
 type Attempt = Result<Heard, Error>;
@@ -37,7 +39,9 @@ impl Session {
                     Ok(heard) => heard,
                     Err(error) => Heard::Lost(error.to_string()),
                 },
-                Step::Ask(ask, Delivery::Once { deadline }) => self.ask_once(&ask, origin + deadline).await?,
+                Step::Ask(ask, Delivery::Once { deadline }) => {
+                    self.ask_until(&ask, origin + deadline).await?
+                }
                 Step::Observe(scope, need) => {
                     match (observe(self, &scope, ReadMethod::Batched).await, need) {
                         (Ok(tree), _) => Heard::Tree(Box::new(tree)),
@@ -54,14 +58,14 @@ impl Session {
     }
 
     /// Sends a request again after each broken connection, until the request deadline.
-    async fn repeat_ask(&self, ask: &Ask) -> Result<Heard, ZkError> {
-        let (action, path) = subject(ask);
+    pub(super) async fn repeat_ask(&self, ask: &Ask) -> Result<Heard, ZkError> {
+        let (action, path) = ask.subject();
         self.repeat(action, path, || self.attempt(ask)).await
     }
 
     /// Sends a request once; an uncertain outcome counts as lost.
-    async fn ask_once(&self, ask: &Ask, deadline: Instant) -> Result<Heard, ZkError> {
-        let (action, path) = subject(ask);
+    pub(super) async fn ask_until(&self, ask: &Ask, deadline: Instant) -> Result<Heard, ZkError> {
+        let (action, path) = ask.subject();
         match self.once(action, path, deadline, self.attempt(ask)).await? {
             Ok(heard) => Ok(heard),
             Err(error) if self.client.has_ended() => {
@@ -88,6 +92,19 @@ impl Session {
             }
             Ask::Create(node) => certain(self.create(node).await.map(Heard::Created)),
             Ask::Delete(path) => certain(self.client.delete(path.as_str(), -1).await.map(|()| Heard::Done)),
+            Ask::Set(path, data, at) => {
+                let written = self.client.set_data(path.as_str(), data, at.0).await;
+                certain(written.map(|stat| Heard::Stat(Some(stat_of(&stat)), self.id())))
+            }
+            Ask::Replace(path, data, at) => {
+                let mut writer = MultiWrite::new(&self.client);
+                writer.delete(path.as_str(), at.0);
+                writer.create(path.as_str(), data, &Acl::open(), CreateMode::Ephemeral);
+                certain(writer.send().await.map(|_| Heard::Done).map_err(Error::from))
+            }
+            Ask::Write(multi) if multi.writes().all(|write| !matches!(write, Write::Create(..))) => {
+                self.write(multi, &NewAcls::default()).await
+            }
             Ask::Write(multi) => {
                 // It writes our own nodes, or is made to be refused.
                 let acls = self.new_acls([]).await?;
@@ -128,19 +145,28 @@ impl Session {
     }
 
     async fn create(&self, node: &NewNode) -> Result<Created, Error> {
-        let (mode, data) = match node {
-            NewNode::Persistent(_, data) => (CreateMode::Persistent, data),
-            NewNode::EphemeralSequential { data, .. } => (CreateMode::EphemeralSequential, data),
+        let (data, kind) = match node {
+            NewNode::Persistent(_, data) => (data, Kind::Own(Mode::Persistent)),
+            NewNode::EphemeralSequential { data, .. } => (data, Kind::Own(Mode::EphemeralSequential)),
+            NewNode::Other(_, data, kind) => (data, *kind),
         };
         // Exchanges create only our own nodes.
-        let acls = self.new_acls([]).await?;
-        let acls = match node {
-            NewNode::Persistent(path, _) => acls.of(path),
-            NewNode::EphemeralSequential { .. } => &acls.own,
+        let (acls, mode) = match (kind, node) {
+            (Kind::Open(mode), _) => (Acl::open().to_vec(), mode),
+            (Kind::Own(mode), NewNode::Persistent(path, _)) => {
+                (self.new_acls([]).await?.of(path).to_vec(), mode)
+            }
+            (Kind::Own(mode), _) => (self.new_acls([]).await?.own, mode),
         };
-        let creating = self.client.create(node.path(), data, acls, mode);
+        let mode = match mode {
+            Mode::Persistent => CreateMode::Persistent,
+            Mode::PersistentSequential => CreateMode::PersistentSequential,
+            Mode::Ephemeral => CreateMode::Ephemeral,
+            Mode::EphemeralSequential => CreateMode::EphemeralSequential,
+        };
+        let creating = self.client.create(node.path(), data, &acls, mode);
         let (created, siblings) = match node {
-            NewNode::Persistent(..) => (creating.await?, None),
+            NewNode::Persistent(..) | NewNode::Other(..) => (creating.await?, None),
             NewNode::EphemeralSequential { prefix, .. } => {
                 let directory = prefix.rsplit_once('/').map_or("/", |(directory, _)| directory);
                 // Both are sent at once and answered in this order: the list has the new node.
@@ -152,7 +178,7 @@ impl Session {
         // Only the time of what has a place in a queue counts.
         let ctime_ms = match (created.stat, node) {
             (Some(stat), _) => stat.ctime,
-            (None, NewNode::Persistent(..)) => 0,
+            (None, NewNode::Persistent(..) | NewNode::Other(..)) => 0,
             (None, NewNode::EphemeralSequential { .. }) => {
                 let stat = self.client.exists(path.as_str()).await?;
                 stat.ok_or(Error::Server(ErrorCode::NoNode))?.ctime
@@ -196,8 +222,14 @@ impl Session {
             tokio::time::sleep(at_most).await;
             return Ok(());
         };
-        if let (watch, true) = watch_node(self, path).await? {
-            let _ = tokio::time::timeout(at_most, watch.wait()).await;
+        match self
+            .repeat("watching", path, || self.client.watch_exists(path))
+            .await
+        {
+            Ok((Some(_), watch)) => drop(tokio::time::timeout(at_most, watch.fired()).await),
+            Ok((None, _)) => {}
+            Err(ZkError::Denied { .. }) => tokio::time::sleep(at_most.min(UNREADABLE_PAUSE)).await,
+            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -211,19 +243,6 @@ fn certain(result: Result<Heard, Error>) -> Attempt {
             Ok(Heard::Refused(None, op_fault(&error)))
         }
         other => other,
-    }
-}
-
-/// Returns the action and its path, for an error message.
-fn subject(ask: &Ask) -> (&'static str, &str) {
-    match ask {
-        Ask::Read(reads) => reads
-            .first()
-            .map_or(("reading", "/"), |read| (read.action(), read.path().as_str())),
-        Ask::Stat(path) => ("reading", path.as_str()),
-        Ask::Create(node) => ("creating", node.path()),
-        Ask::Delete(path) => ("deleting", path.as_str()),
-        Ask::Write(_) => ("writing", "a transaction"),
     }
 }
 

@@ -3,6 +3,7 @@
 //! A host's node belongs to its agent and to operators: it is written without the lock, at the version that
 //! was read.
 
+use treekeeper_core::exchange::Fault;
 use treekeeper_core::model::{Text, Value, ZnodePath, decode, encode};
 use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 
@@ -10,7 +11,7 @@ use super::error::about;
 use super::{Session, ZkError};
 
 /// Attempts when other clients write at the same time.
-pub(super) const TRIES_MAX: usize = 5;
+const TRIES_MAX: usize = 5;
 
 /// Changes properties of a host's node (or of `/hosts` itself, except for its version) as the original's
 /// `set` did.
@@ -47,7 +48,11 @@ pub async fn change_host_property(
             Err(error) => judge(session, text, error)?,
         }
     }
-    Err(busy("writing", text))
+    Err(session.error_of(Fault::Contended {
+        action: "writing",
+        path: text.to_owned(),
+        tries: TRIES_MAX,
+    }))
 }
 
 /// Returns Ok if reading again can help: after a conflict or a lost reply.
@@ -66,12 +71,4 @@ fn judge(session: &Session, path: &str, error: MultiError) -> Result<(), ZkError
         return Err(ZkError::Ambiguous(about("writing", path)));
     }
     Ok(())
-}
-
-/// Returns the error after [`TRIES_MAX`] attempts.
-pub(super) fn busy(action: &str, path: &str) -> ZkError {
-    ZkError::Other {
-        action: about(action, path),
-        reason: format!("others changed it {TRIES_MAX} times in a row"),
-    }
 }

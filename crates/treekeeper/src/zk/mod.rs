@@ -2,15 +2,14 @@
 //!
 //! Floor 3. It performs requests and reports what it saw; what to do next is decided in `treekeeper-core`. It
 //! never imports `git`, `engine` or `cli`. The messages of each request are defined in the core (`exchange`),
-//! and only those messages write, apart from `agent_locks`, `contenders`, `host_node`, `host_property`,
-//! `own_node`, `roster`, `slots` and `playground`, which writes only the demo's own znodes.
+//! and only those messages write, apart from `contenders`, `host_property` and `playground`,
+//! which writes only the demo's own znodes.
 
 mod access;
 mod acl;
-mod agent_locks;
 mod answer;
-mod audit;
 mod backups;
+mod client;
 mod cluster;
 mod commit;
 mod contenders;
@@ -19,30 +18,23 @@ mod error;
 mod exchange;
 mod four_letters;
 mod history;
-mod host_node;
 mod host_property;
 mod known_cluster;
 mod live_cache;
 mod lock;
 mod new_acls;
-mod node_watch;
 mod options;
-mod own_node;
 mod playground;
 mod probe;
 mod read;
-mod roster;
 mod servers;
 mod session;
-mod slots;
 mod tree_watch;
 mod view;
 mod watch;
 
 pub use access::{Reach, denied, reach};
 pub use acl::NewAcl;
-pub use agent_locks::AgentLock;
-pub use audit::{append_audit, read_audit};
 pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store};
 pub use cluster::{read_cluster, read_links};
 pub use commit::{check_on_server, commit, differing};
@@ -50,28 +42,20 @@ pub use contenders::{Broken, break_candidate, contenders, lock_nodes};
 pub use error::ZkError;
 pub use four_letters::addresses;
 pub use history::{read_edits, read_history};
-pub use host_node::{Claim, HostsChange, claim_host, has_host, is_asked_for, watch_hosts};
 pub use host_property::change_host_property;
 pub use known_cluster::KnownCluster;
 pub use live_cache::LiveCache;
 pub use lock::{HeldLock, acquire, barrier, departed, prepare, write_once};
 pub use new_acls::{restricted, restricted_in};
-pub use node_watch::NodeWatch;
 pub use options::{Credentials, SessionOptions, TlsFiles};
-pub use own_node::{Elected, OwnNode, create_own, delete_own, elect, list_own, put_own, read_own, write_own};
 pub use playground::{Playground, converge};
 pub use probe::{
     PersistentWatches, Quota, ServerAnswer, ServerFacts, newest_write_ms, persistent_watches, quotas,
     reads_many_at_once, round_trip, servers, takes_bytes, takes_ephemerals,
 };
 pub use read::{ExpectedChildren, observe, observe_more, observe_permitted, top_level};
-pub use roster::{Remembered, forget_host, remember_host};
 pub use servers::split;
 pub use session::{Session, SessionKey};
-pub use slots::{
-    Slot, Slots, free_slot, free_slots_of, leave_rollout, read_canaries, read_rollout, read_roster,
-    renew_slot, take_slot, watch_host, write_host_at,
-};
 pub use treekeeper_core::exchange::ReadMethod;
 pub use view::{Children, Znode, children_after, look_at};
 pub use watch::{WatchedChanges, Watching};

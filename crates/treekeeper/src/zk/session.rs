@@ -43,7 +43,7 @@ pub struct Session {
 /// What resumes a session after its process was killed. It is a secret: whoever has it owns the session.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct SessionKey {
-    id: i64,
+    pub id: i64,
     /// In hexadecimal digits.
     password: String,
 }

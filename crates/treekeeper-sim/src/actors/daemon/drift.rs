@@ -7,9 +7,9 @@ use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::reconciler::{Bounds, Ending, Event, Heals};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
+use treekeeper_core::report::ending::ended;
 
 use super::Daemon;
-use super::work::ended;
 use crate::actors::treekeeper::{Again, Ask};
 use crate::commit::root_of;
 use crate::sabotage::Bug;
@@ -28,14 +28,14 @@ impl Daemon<'_> {
         if receipt.plan.is_some() {
             self.unlisted_roots = receipt.unlisted_roots(self.known.state());
         }
-        let (mut ending, mut drift) = (ended(&receipt), measured(&receipt));
+        let (mut ending, mut drift) = (ended(&receipt), Drift::measured(&receipt));
         if heals
             && drift.is_found()
             && let Some(healed) = self.heal(&deployed, &receipt).await?
         {
             ending = ended(&healed);
             if matches!(healed.outcome, Outcome::Applied) {
-                drift = measured(&self.measure(&deployed, None).await);
+                drift = Drift::measured(&self.measure(&deployed, None).await);
             }
         }
         if drift.is_found() {
@@ -70,7 +70,7 @@ impl Daemon<'_> {
         };
         let roots: BTreeSet<&str> = paths.iter().map(|path| root_of(path)).collect();
         let within = (roots.len() == 1).then(|| ZnodePath::root().join(root_of(&paths[0])));
-        match measured(&self.measure(&deployed, within).await) {
+        match Drift::measured(&self.measure(&deployed, within).await) {
             Drift::Unknown(NoDrift::Failed(_)) => true,
             measured => measured.is_found(),
         }
@@ -100,7 +100,7 @@ impl Daemon<'_> {
         };
         let now = self.now();
         let verdict = heals.judge(plan, &deployed.revision, &Bounds::default(), now);
-        self.heals = Some(heals.clone());
+        self.replica.heals = Some(heals.clone());
         if let Some(at) = verdict.again_at {
             self.hear(Event::CompareBy(at));
         }
@@ -124,7 +124,7 @@ impl Daemon<'_> {
         };
         let receipt = self.run(ask).await;
         if receipt.transactions > 0 {
-            self.heals = Some(heals);
+            self.replica.heals = Some(heals);
         }
         if matches!(receipt.outcome, Outcome::Applied) {
             self.scene.world.count("daemon: healed");
@@ -153,14 +153,5 @@ impl Daemon<'_> {
             let now = self.now();
             self.hear(Event::CompareBy(now));
         }
-    }
-}
-
-/// Returns the drift that a plan of the deployed commit shows.
-fn measured(receipt: &Receipt) -> Drift {
-    match (&receipt.outcome, &receipt.plan) {
-        (Outcome::Planned, Some(plan)) => Drift::Known(plan.counts()),
-        (Outcome::Failed(failure), _) => Drift::Unknown(NoDrift::Failed(failure.message.clone())),
-        _ => Drift::Unknown(NoDrift::Unplannable),
     }
 }

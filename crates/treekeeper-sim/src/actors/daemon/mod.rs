@@ -1,4 +1,5 @@
-//! The daemon: `core::reconciler` decides what comes next, and this performs it as `treekeeper`'s controller does.
+//! The daemon: `core::reconciler` decides what comes next, `core::exchange::Replica` deals with the other daemons, and this
+//! runs the operations.
 
 mod drift;
 mod replicas;
@@ -9,10 +10,11 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use treekeeper_core::exchange::Replica;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::reconciler::{
-    Drift, Ending, Event, Heals, Moment, Reconciler, Role, Schedule, Step, Syncing, Work,
+    Drift, Ending, Event, Moment, Reconciler, Role, Schedule, Step, Syncing, Work,
 };
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::known::Known;
@@ -24,7 +26,6 @@ use crate::process::Session;
 use crate::repository::Mirror;
 use crate::sabotage::Bug;
 use crate::time::{DAEMON_SECOND, DAEMON_SPEED, MILLISECOND, Micros, SECOND};
-use crate::world::ClientId;
 use crate::world::{News, Watch};
 use replicas::is_call;
 
@@ -49,10 +50,7 @@ struct Daemon<'a> {
     id: DaemonId,
     started: Micros,
     reconciler: Reconciler,
-    /// What was healed; a new leader reads first what the one before has left.
-    heals: Option<Heals>,
-    /// The session that last took part in the election.
-    candidate: Option<ClientId>,
+    replica: Replica,
     known: Known,
     /// A moment up to which the running work has accounted for every write to the tree.
     accounted_at: Option<String>,
@@ -105,8 +103,7 @@ pub async fn daemon(scene: Rc<Scene>, lock: LockStyle) {
             id,
             started: world.now(),
             reconciler: Reconciler::new(schedule, world.below(u64::MAX), Moment::ZERO),
-            heals: None,
-            candidate: None,
+            replica: Replica::default(),
             known: Known::default(),
             accounted_at: None,
             compared: None,

@@ -1,13 +1,13 @@
 //! Performs what the reconciler asks for, on one session after another, and publishes what it showed.
 
 use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::operation::{Depth, Mode, Outcome, Receipt};
+use treekeeper_core::operation::{Depth, Mode, Receipt};
 use treekeeper_core::plan::Counts;
 use treekeeper_core::reconciler::{Ending, Event, Work};
 use treekeeper_core::report::daemon::DaemonReport;
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::drift::{Drift, NoDrift};
-use treekeeper_core::report::ending;
+use treekeeper_core::report::ending::{self, ended};
 use treekeeper_core::report::status::StatusReport;
 
 use super::Daemon;
@@ -161,15 +161,5 @@ impl Daemon<'_> {
         let (world, id) = (&self.scene.world, self.id);
         world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", report.sentence));
         world.with_checker(|checker| checker.published(id, published));
-    }
-}
-
-/// Returns what an ending means to the reconciler.
-pub(super) fn ended(receipt: &Receipt) -> Ending {
-    match &receipt.outcome {
-        Outcome::InSync | Outcome::Planned | Outcome::Applied => Ending::Succeeded,
-        Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => Ending::Blocked,
-        outcome if ending::needs_another_commit(outcome) => Ending::Rejected,
-        _ => Ending::Failed,
     }
 }

@@ -63,7 +63,7 @@ pub fn run(global: &Global, options: &StatusArgs) -> Result<Exit, Problem> {
             let mut print_event = say::event_printer(global.quiet);
             let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
             say::warnings(&receipt.warnings);
-            status::measured(&receipt)
+            Drift::measured(&receipt)
         }
     };
     let mut report = StatusReport::of(&cluster, &contenders, drift).with_pauses(pauses);

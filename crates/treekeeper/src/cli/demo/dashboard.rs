@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
+use treekeeper_core::exchange::remember_host;
 use treekeeper_core::model::cluster::{Enrolment, HOSTS_PATH};
 use treekeeper_core::model::{Text, Value, ZnodePath};
 use treekeeper_core::report::exit::Exit;
@@ -101,7 +102,7 @@ fn fail(stage: &Stage, host: &str, error: &str) -> Result<(), Problem> {
 fn miss(stage: &Stage, host: &str) -> Result<(), Problem> {
     let known = Enrolment::default().renewed(Some("web"), COMMIT_TIME);
     block_on_to_the_end(on_session(&stage.inner, async |session| {
-        zk::remember_host(session, host, |_, _| Some(known.clone())).await?;
+        remember_host(session, host, |_, _| Some(known.clone())).await?;
         Ok(())
     }))
 }

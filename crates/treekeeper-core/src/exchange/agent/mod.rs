@@ -1,0 +1,182 @@
+//! The agent's protocol: it follows the version that `/hosts` names, waits for its turn, deploys, and reports.
+//!
+//! It is compatible with zc.zkdeployment's, so that old and new agents, syncers and monitors work in one cluster. Files,
+//! commands and clocks belong to the [`Machine`].
+
+mod deploy;
+mod machine;
+mod presence;
+mod state;
+mod turn;
+mod twin;
+
+use std::time::Duration;
+
+use super::Client;
+use super::host_node::watch_hosts;
+use crate::convergence::{Rest, Step};
+use crate::model::{DataVersion, Value};
+use state::{LOOK, OrHalt, any};
+
+pub use machine::{Machine, Note, Rules, SessionError, Watch, Woken};
+pub use state::{Agent, Halt, first};
+
+/// The first pause before another session is opened; it doubles up to [`RETRY_MAX`].
+const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(30);
+
+impl<M: Machine> Agent<M> {
+    /// Follows `/hosts` on one session after another until it is cancelled; with `once`, until there is nothing to deploy.
+    pub async fn run(mut self, once: bool) -> Result<(), Halt<M>> {
+        let ended = self.sessions(once).await;
+        if let Some(successor) = self.successor.take() {
+            self.machine.close(successor).await;
+        }
+        ended
+    }
+
+    async fn sessions(&mut self, once: bool) -> Result<(), Halt<M>> {
+        let mut pause = RETRY_MIN;
+        while !self.machine.is_cancelled() {
+            let error = match self.open().await {
+                Ok(client) => {
+                    pause = RETRY_MIN;
+                    let ended = self.follow(&client, once).await;
+                    if matches!(ended, Ok(()) | Err(Halt::Cancelled)) {
+                        self.machine.note(Note::Stopping);
+                    }
+                    self.machine.close(client).await;
+                    match ended {
+                        Err(Halt::Session(_)) if self.successor.is_some() => continue,
+                        Err(Halt::Session(error)) => error,
+                        ended => return ended,
+                    }
+                }
+                Err(Halt::Session(error)) if !M::is_fatal(&error) => error,
+                Err(halt) => return Err(halt),
+            };
+            // The kept subtrees need no ZooKeeper.
+            self.machine.end_leftover().await;
+            self.repair().await;
+            if once {
+                return Err(Halt::Session(error));
+            }
+            self.warn(format!("{error}; trying again in {} s", pause.as_secs()));
+            self.machine
+                .note(Note::Status("waiting for ZooKeeper".to_owned()));
+            self.machine.wait(std::future::pending::<()>(), pause).await;
+            pause = (pause * 2).min(RETRY_MAX);
+        }
+        Ok(())
+    }
+
+    /// Follows `/hosts` on one session.
+    async fn follow(&mut self, client: &M::Client, once: bool) -> Result<(), Halt<M>> {
+        self.await_first_sync(client, once).await?;
+        if self.is_entered {
+            // The deploy that ran when the last session ended is over.
+            self.enrol(client).await;
+            if self.record.state != "error" {
+                // Another agent of this name may have the host's node by now, and wait for these.
+                self.release_left(client).await.or_halt()?;
+            }
+        }
+        self.report(client).await?;
+        self.machine.note(Note::Ready);
+        // After the session is resumed, which would expire while this waits.
+        self.machine.end_leftover().await;
+        self.enrol(client).await;
+        let (mut may_hold_role, mut may_hold_slot) = (true, true);
+        while !self.machine.is_cancelled() {
+            let (hosts, change) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
+            let at = hosts.as_ref().map_or(DataVersion(0), |node| node.data_version);
+            let step = self.convergence.next(hosts.as_ref());
+            // The next holder of the slot must not begin with a version that failed here.
+            if may_hold_slot && !matches!(step, Step::Stop { .. }) {
+                self.release_left(client).await.or_halt()?;
+                may_hold_slot = false;
+            }
+            match step {
+                Step::Deploy(version) => {
+                    may_hold_role = true;
+                    if let Some(mut turn) = self.turn(client, &version, change).await? {
+                        self.deploy(client, version, at, &mut turn).await?;
+                        if let Step::Stop { version, why } = self.convergence.next(hosts.as_ref()) {
+                            self.stop(client, version, why).await;
+                        }
+                        self.end_turn(client, turn).await.or_halt()?;
+                    }
+                }
+                Step::Stop { version, why } => self.stop(client, version, why).await,
+                Step::Rest(why) => {
+                    if may_hold_role && why == Rest::Converged {
+                        may_hold_role = !self.release_role(client).await?;
+                    }
+                    let synced = self.tend(client, why, at).await?;
+                    if once {
+                        return self.end(why);
+                    }
+                    let changed = async {
+                        any([change].into_iter().chain(synced).collect()).await;
+                        true
+                    };
+                    let reconnected = async {
+                        client.reconnected().await;
+                        false
+                    };
+                    if let Woken::By(false) | Woken::TimedOut =
+                        self.machine.wait(first(changed, reconnected), LOOK).await
+                    {
+                        self.stay(client).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the host's node and the files right while there is nothing to deploy; returns a watch for the next sync or
+    /// heal, if one matters.
+    async fn tend(
+        &mut self,
+        client: &M::Client,
+        why: Rest,
+        at: DataVersion,
+    ) -> Result<Option<Watch<M>>, Halt<M>> {
+        if matches!(self.record.state, "deploying" | "waiting") {
+            // A session or an agent has ended in the middle of a turn.
+            self.record.state = "done";
+            self.machine.note(Note::Overtaken);
+            self.report(client).await?;
+        }
+        let mut synced = None;
+        if why == Rest::Converged {
+            synced = self.machine.refresh(client, at).await.or_halt()?;
+        }
+        if self.repair().await {
+            self.report(client).await?;
+        }
+        Ok(synced)
+    }
+
+    /// Returns how an agent that deploys once has ended.
+    fn end(&mut self, why: Rest) -> Result<(), Halt<M>> {
+        // `/hosts` can't say so: the ALL STOP that was raised for this failure looks like any other.
+        if self.record.state == "error" {
+            return Err(Halt::NotDeployed);
+        }
+        if let Some(why) = &self.record.repair_error {
+            return Err(Halt::NotRepaired(why.clone()));
+        }
+        if let Some(hindrance) = why.hindrance() {
+            self.info(format!("nothing was deployed: {hindrance}"));
+        }
+        Ok(())
+    }
+
+    async fn stop(&mut self, client: &M::Client, version: Value, why: String) {
+        if self.machine.stop(client, version, why).await {
+            self.convergence.stopped();
+        }
+    }
+}

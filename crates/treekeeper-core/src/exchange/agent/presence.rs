@@ -1,0 +1,181 @@
+//! Keeps the host's node below `/hosts`: its session, its claim, and both again when they are lost during a deploy.
+
+use std::time::Duration;
+
+use super::machine::{Machine, Note};
+use super::state::{Agent, Halt, LOOK, OrHalt, first};
+use crate::exchange::host_node::{Claim, claim_host, owns, watch_hosts};
+use crate::exchange::{Client, Fault};
+use crate::model::cluster::INITIAL_VERSION;
+use crate::model::{DataVersion, Value, printable};
+use crate::operation::OpFault;
+
+/// How often it asks whether another session has let go of its node, and whether its own has ended during a deploy.
+const CLAIM_PAUSE: Duration = Duration::from_millis(500);
+
+/// The server's clock: hosts compare no clocks of their own. It is never ahead of the server.
+#[derive(Clone, Copy)]
+pub(super) struct ServerClock {
+    read_ms: i64,
+    /// When it was read, by the client's clock.
+    at: Duration,
+}
+
+impl ServerClock {
+    pub(super) fn now_ms(self, client: &impl Client) -> i64 {
+        let since = client.now().saturating_sub(self.at).as_millis();
+        self.read_ms
+            .saturating_add(i64::try_from(since).unwrap_or(i64::MAX))
+    }
+}
+
+impl<M: Machine> Agent<M> {
+    /// Continues the session that was opened during a deploy or that a killed agent has left, or opens one.
+    pub(super) async fn open(&mut self) -> Result<M::Client, Halt<M>> {
+        if let Some(client) = self.successor.take().filter(|client| !client.is_over()) {
+            return Ok(client);
+        }
+        let opened = async {
+            match self.machine.resume().await.or_halt()? {
+                Some(client) => Ok(client),
+                None => self.machine.open().await.or_halt(),
+            }
+        };
+        let cancelled = async {
+            self.machine.cancelled().await;
+            Err(Halt::Cancelled)
+        };
+        first(cancelled, opened).await
+    }
+
+    /// Waits until the cluster has been synced; with `once`, fails unless it has.
+    ///
+    /// A sync first creates the hosts' node with a placeholder, and a host that registered then would block that sync.
+    pub(super) async fn await_first_sync(&mut self, client: &M::Client, once: bool) -> Result<(), Halt<M>> {
+        let (hosts, placeholder) = (
+            self.machine.rules().hosts.clone(),
+            Value::String(INITIAL_VERSION.into()),
+        );
+        let mut is_said = false;
+        while !self.machine.is_cancelled() {
+            let (node, change) = watch_hosts(client, &hosts).await.or_halt()?;
+            if let Some(node) = &node
+                && (node.properties.get("version") != Some(&placeholder)
+                    || self.convergence.own() == Some(&placeholder))
+            {
+                return Ok(());
+            }
+            if once {
+                if node.is_some() {
+                    // Servers that refuse the host's node are the more useful error.
+                    self.report(client).await?;
+                }
+                return Err(Halt::NotSynced(hosts));
+            }
+            if !std::mem::replace(&mut is_said, true) {
+                self.info(format!(
+                    "waiting for the first sync: {} names no commit yet",
+                    printable(hosts.as_str())
+                ));
+                self.machine
+                    .note(Note::Status("waiting for the first sync".to_owned()));
+            }
+            self.machine.wait(change, LOOK).await;
+        }
+        Err(Halt::Cancelled)
+    }
+
+    /// Writes what is known of the host to its node, which becomes this session's; waits for an earlier session of this
+    /// host to end.
+    pub(super) async fn report(&mut self, client: &M::Client) -> Result<(), Halt<M>> {
+        let (begin, patience) = (client.now(), client.timeout() * 2);
+        let mut is_said = false;
+        loop {
+            match claim_host(client, &self.node, &self.data()).await.or_halt()? {
+                Claim::Ours => return Ok(()),
+                Claim::Replaced(old) => {
+                    let version = old.get("version").filter(|version| **version != Value::Null);
+                    let (None, Some(version)) = (self.convergence.own(), version) else {
+                        return Ok(());
+                    };
+                    // An operator registered the host by hand, with the version that runs there.
+                    self.machine.write_version(version).map_err(Halt::RunDirectory)?;
+                    self.convergence.deployed(version.clone());
+                }
+                Claim::Taken if self.machine.is_cancelled() => return Err(Halt::Cancelled),
+                Claim::Taken if client.now() - begin >= patience => {
+                    return Err(Halt::NameTaken(self.node.clone()));
+                }
+                Claim::Taken => {
+                    if !std::mem::replace(&mut is_said, true) {
+                        let (node, limit) = (printable(self.node.as_str()), patience.as_secs());
+                        self.info(format!(
+                            "another session holds {node}: waiting for its end, up to {limit} s"
+                        ));
+                    }
+                    first(self.machine.sleep(CLAIM_PAUSE), self.machine.cancelled()).await;
+                }
+            }
+        }
+    }
+
+    /// Registers the host again if somebody has deleted its node.
+    pub(super) async fn stay(&mut self, client: &M::Client) -> Result<(), Halt<M>> {
+        if owns(client, self.node.as_str()).await.or_halt()? {
+            return Ok(());
+        }
+        self.report(client).await
+    }
+
+    /// Reports, and reads the server's clock from another write of the host's node.
+    pub(super) async fn server_clock(&mut self, client: &M::Client) -> Result<ServerClock, Halt<M>> {
+        self.report(client).await?;
+        let path = self.node.as_str();
+        let written = client.set(path, &self.data(), DataVersion::ANY).await.or_halt()?;
+        let gone = || Halt::Session(client.error_of(Fault::refused("writing", path, OpFault::NoNode)));
+        Ok(ServerClock {
+            read_ms: written.ok_or_else(gone)?.mtime_ms,
+            at: client.now(),
+        })
+    }
+
+    /// Repairs the files if that is due; returns whether the host's node has something new to say about them.
+    pub(super) async fn repair(&mut self) -> bool {
+        let error = self.machine.repair(&self.convergence).await;
+        std::mem::replace(&mut self.record.repair_error, error) != self.record.repair_error
+    }
+
+    /// Awaits a part of a deploy. If the session ends meanwhile, the host registers on another one, which the agent then
+    /// continues: without its node, the cluster would count as converged.
+    pub(super) async fn while_present<T>(
+        &mut self,
+        client: &M::Client,
+        work: impl AsyncFnOnce(&M) -> T,
+    ) -> T {
+        let (data, machine) = (self.data(), &self.machine);
+        let returning = async {
+            loop {
+                machine.sleep(CLAIM_PAUSE).await;
+                if self.successor.as_ref().unwrap_or(client).is_over()
+                    && let Ok(opened) = machine.open().await
+                {
+                    let opened = self.successor.insert(opened);
+                    // Another agent of this name may have the node meanwhile.
+                    while !opened.is_over()
+                        && matches!(
+                            claim_host(opened, &self.node, &data).await,
+                            Err(_) | Ok(Claim::Taken)
+                        )
+                    {
+                        machine.sleep(CLAIM_PAUSE).await;
+                    }
+                }
+            }
+        };
+        first(work(machine), returning).await
+    }
+
+    fn data(&self) -> Vec<u8> {
+        self.record.to_bytes(self.convergence.own())
+    }
+}

@@ -1,0 +1,389 @@
+//! Waits until it is this host's turn to deploy a version: after the canaries, not beside a host with the same role or
+//! lock, and not with too many others.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+
+use super::machine::{Machine, SessionError, Watch, Woken};
+use super::presence::ServerClock;
+use super::state::{Agent, Halt, LOOK, OrHalt, any, first};
+use crate::convergence::rollout::{self, Canary, Parallel, Stage};
+use crate::convergence::slot::Holder;
+use crate::convergence::{DEPLOYING, HostRecord, WAITING};
+use crate::exchange::Client;
+use crate::exchange::agent_locks::{self, AgentLock, Position};
+use crate::exchange::roster::entry_path;
+use crate::exchange::slots::{Slot, free_slots_of};
+use crate::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
+use crate::model::{ClusterVersion, Value, ZnodePath, listed, printable};
+use crate::operation::Scope;
+
+/// Names in one message.
+const NAMED_MAX: usize = 5;
+
+/// What a host holds while it deploys. All hosts take it in this order, so that none waits for another in a circle.
+#[derive(Default)]
+pub(super) struct Turn {
+    /// The rollout whose canaries it still waits for.
+    rollout: Option<Rollout>,
+    role: Option<AgentLock>,
+    shared: Option<AgentLock>,
+    /// Keeps `shared` from newer agents also after the session has ended.
+    shared_slot: Option<Slot>,
+    slot: Option<Slot>,
+    clock: Option<ServerClock>,
+    /// The slots and the roster were written after this time of the client's clock.
+    renewed_at: Duration,
+    /// Whether the hosts of its role have to wait until this one has deployed something.
+    pub keeps_role: bool,
+    /// What the host's node and the status file said before.
+    pub before: (HostRecord, String),
+}
+
+/// Why a host has to wait, and for what.
+struct Hold<W> {
+    why: String,
+    watches: Vec<W>,
+    at_most: Duration,
+}
+
+type Held<M> = Option<Hold<Watch<M>>>;
+
+impl Turn {
+    /// Restarts the time of its slots, and gives up those that have expired; returns whether it still has all.
+    async fn renew<C: Client>(&mut self, client: &C, holder: &Holder) -> Result<bool, C::Error> {
+        self.renewed_at = client.now();
+        let mut has_all = true;
+        for place in [&mut self.shared_slot, &mut self.slot] {
+            if let Some(slot) = place
+                && !slot.renew(client, holder).await?
+            {
+                (*place, has_all) = (None, false);
+            }
+        }
+        Ok(has_all)
+    }
+
+    /// Without the server's clock nothing has expired.
+    fn now_ms(&self, client: &impl Client) -> i64 {
+        self.clock.map_or(0, |clock| clock.now_ms(client))
+    }
+}
+
+impl<M: Machine> Agent<M> {
+    /// Waits until this host may deploy `version`; `None` if `/hosts` or the settings change first, or the agent is to end.
+    pub(super) async fn turn(
+        &mut self,
+        client: &M::Client,
+        version: &Value,
+        mut change: Watch<M>,
+    ) -> Result<Option<Turn>, Halt<M>> {
+        let (named, rules) = (ClusterVersion::from_value(version), self.machine.rules());
+        let rollout = client.get(ROLLOUT_PATH).await.or_halt()?;
+        let rollout = rollout.and_then(|node| Rollout::new(&node.data));
+        let mut turn = Turn {
+            rollout: rollout
+                .filter(|rollout| rollout.is_of(&named) && !rollout.canaries.contains(&rules.host)),
+            before: (self.record.clone(), self.machine.status()),
+            ..Turn::default()
+        };
+        if turn.rollout.is_some() || rules.max_parallel.is_some() || rules.lock.is_some() {
+            turn.clock = Some(self.wait_in_line(client, version).await?);
+        }
+        let mut reported = String::new();
+        loop {
+            let mut hold = self.canaries(client, &mut turn).await?;
+            if hold.is_none() {
+                hold = self.take(client, &mut turn).await.or_halt()?;
+            }
+            // If something of another version was read, `/hosts` has changed, and that event comes before the answer.
+            if (&mut change).now_or_never().is_some() {
+                break;
+            }
+            let Some(hold) = hold else {
+                return Ok(Some(turn));
+            };
+            if turn.clock.is_none() {
+                turn.clock = Some(self.wait_in_line(client, version).await?);
+                continue;
+            }
+            if hold.why != reported {
+                self.info(format!("{} waits: {}", named.short(), hold.why));
+                reported = hold.why;
+            }
+            self.repair().await;
+            let changed = first((&mut change).map(|()| true), any(hold.watches).map(|()| false));
+            if let Woken::By(true) | Woken::Interrupted =
+                self.machine.wait(changed, hold.at_most.min(LOOK)).await
+            {
+                break;
+            }
+            self.stay(client).await?;
+        }
+        self.go_back(&turn);
+        self.end_turn(client, turn).await.or_halt()?;
+        self.report(client).await?;
+        Ok(None)
+    }
+
+    /// Makes sure that the slots and the roster cover one more try and the `pause` after it; returns false if another
+    /// agent has taken one of them.
+    pub(super) async fn keep_turn(
+        &mut self,
+        client: &M::Client,
+        turn: &mut Turn,
+        pause: Duration,
+    ) -> Result<bool, SessionError<M>> {
+        let holder = self.holder(pause);
+        while client.now() - turn.renewed_at > self.machine.rules().slack / 2 {
+            if !turn.renew(client, &holder).await?
+                || self
+                    .enter_alone(client, &holder, turn.now_ms(client))
+                    .await?
+                    .is_some()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Restores the report and the status after a turn in which nothing was deployed.
+    pub(super) fn go_back(&mut self, turn: &Turn) {
+        let (record, status) = &turn.before;
+        self.record = HostRecord {
+            repair_error: self.record.repair_error.take(),
+            ..record.clone()
+        };
+        self.machine.restore_status(status);
+    }
+
+    /// Lets other hosts deploy, and other agents of this one. If that fails, the next session releases what is left.
+    pub(super) async fn end_turn(&mut self, client: &M::Client, turn: Turn) -> Result<(), SessionError<M>> {
+        if self.is_entered {
+            self.enrol(client).await;
+        }
+        for slot in [turn.slot, turn.shared_slot].into_iter().flatten() {
+            slot.free(client).await?;
+        }
+        let role = turn.role.filter(|_| !turn.keeps_role);
+        for lock in [turn.shared, role].into_iter().flatten() {
+            lock.release(client).await?;
+        }
+        Ok(())
+    }
+
+    /// Releases the slots and the lock of a deploy that is over, although its session or its agent has ended first.
+    pub(super) async fn release_left(&self, client: &M::Client) -> Result<(), SessionError<M>> {
+        let rules = self.machine.rules();
+        free_slots_of(client, &rules.host, Some(&rules.place)).await?;
+        match &rules.lock {
+            Some(of) => agent_locks::release_left(client, of).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Notes that a deploy waits, and returns the state: a half-deployed host stays `deploying`.
+    pub(super) fn note_waiting(&self, version: &Value) -> &'static str {
+        let status = if self.convergence.is_torn() {
+            DEPLOYING
+        } else {
+            WAITING
+        };
+        // A full disk is found when the work begins.
+        let _ = self.machine.write_status(version, status);
+        status
+    }
+
+    /// Reports that this host waits, and returns the server's clock.
+    async fn wait_in_line(&mut self, client: &M::Client, version: &Value) -> Result<ServerClock, Halt<M>> {
+        let state = self.note_waiting(version);
+        self.record = HostRecord {
+            // With another version than its own, it does not count as converged anyway.
+            state: if self.convergence.own() == Some(version) {
+                state
+            } else {
+                WAITING
+            },
+            since: Some(self.machine.time()),
+            error: None,
+            error_tail: None,
+            ..self.record.clone()
+        };
+        self.server_clock(client).await
+    }
+
+    /// Returns what to wait for until the canaries have run the version for long enough.
+    async fn canaries(&mut self, client: &M::Client, turn: &mut Turn) -> Result<Held<M>, Halt<M>> {
+        let (hosts, mut watches) = (self.machine.rules().hosts.clone(), Vec::new());
+        while let Some(rollout) = &turn.rollout {
+            let (scope, now_ms) = (
+                Scope::new(Vec::new(), rollout::nodes(rollout, &hosts)),
+                turn.now_ms(client),
+            );
+            let canaries = rollout::canaries_in(&client.observe(&scope).await.or_halt()?, rollout, &hosts);
+            let pending = match rollout::stage(rollout, &canaries, now_ms) {
+                Stage::Open => break,
+                Stage::Soaking(left) => {
+                    return Ok(hold("the canaries run it, and must for a while", None, left));
+                }
+                Stage::Canaries(pending) => pending,
+            };
+            if watches.is_empty() {
+                for path in pending
+                    .iter()
+                    .take(1)
+                    .map(|name| hosts.join(name))
+                    .chain([ZnodePath::fixed(ROLLOUT_PATH)])
+                {
+                    watches.push(client.watch(path.as_str()).await.or_halt()?.1);
+                }
+                // The canaries may have changed before the watches were set.
+                continue;
+            }
+            // A canary that is gone for good does not hold up hosts that come later.
+            let is_gone = |canary: &Canary| canary.since_ms == 0 || !pending.contains(&canary.name);
+            if canaries.iter().all(is_gone) && rollout::was_open(rollout, &client.hosts().await.or_halt()?) {
+                break;
+            }
+            self.yield_role(client, &pending).await?;
+            return Ok(hold(
+                format!("the canary {} deploys it first", names(&pending)),
+                watches,
+                LOOK,
+            ));
+        }
+        // A rollout that was open once stays open: a canary may restart.
+        turn.rollout = None;
+        Ok(None)
+    }
+
+    /// Gives up a role lock from an earlier deploy if a canary queues for it: each would wait for the other.
+    async fn yield_role(&mut self, client: &M::Client, canaries: &[String]) -> Result<(), Halt<M>> {
+        let canaries: Vec<&str> = canaries.iter().map(String::as_str).collect();
+        if let Some(role) = &self.machine.rules().role
+            && AgentLock::of_role(client, role, &canaries)
+                .await
+                .or_halt()?
+                .is_some()
+        {
+            self.release_role(client).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes the locks and slots in their order; returns what to wait for at the first one that is held.
+    async fn take(&mut self, client: &M::Client, turn: &mut Turn) -> Result<Held<M>, SessionError<M>> {
+        let (rules, now_ms) = (self.machine.rules(), turn.now_ms(client));
+        let holder = self.holder(rules.retry_pause);
+        // Time spent waiting must not shorten the slots that are held already.
+        turn.renew(client, &holder).await?;
+        if let (None, Some(role)) = (&turn.role, &rules.role) {
+            turn.role = AgentLock::enter_role(client, role, &rules.host, &rules.machine).await?;
+            turn.keeps_role = turn.role.as_ref().is_some_and(|lock| lock.is_left);
+        }
+        if let Some(hold) = queued(client, &mut turn.role).await? {
+            return Ok(Some(hold));
+        }
+        if let (None, Some(of)) = (&turn.shared, &rules.lock) {
+            turn.shared = Some(AgentLock::enter(client, of, &rules.host, &rules.machine).await?);
+        }
+        if let Some(hold) = queued(client, &mut turn.shared).await? {
+            return Ok(Some(hold));
+        }
+        let mut wanted = Vec::new();
+        if let (None, Some(of)) = (&turn.shared_slot, &rules.lock) {
+            let why = "a host with the same lock may still be deploying".to_owned();
+            wanted.push((&mut turn.shared_slot, agent_locks::slot_directory(of), 1, why));
+        }
+        if let (None, Some(parallel)) = (&turn.slot, rules.max_parallel) {
+            let slots = slots(client, parallel).await?;
+            let why = format!("as many hosts as may deploy it now ({slots})");
+            wanted.push((&mut turn.slot, ZnodePath::fixed(SLOTS_PATH), slots, why));
+        }
+        for (place, directory, slots, why) in wanted {
+            match Slot::take(client, (&directory, slots), &holder, now_ms).await? {
+                Ok(slot) => *place = Some(slot),
+                Err(full) => {
+                    let why = if full.hosts.is_empty() {
+                        why
+                    } else {
+                        format!("{why}: {}", names(&full.hosts))
+                    };
+                    return Ok(hold(why, full.watch, full.at_most.unwrap_or(LOOK)));
+                }
+            }
+        }
+        let mut watch = None;
+        while let Some((at, left)) = self.enter_alone(client, &holder, now_ms).await? {
+            if watch.is_some() {
+                return Ok(hold(
+                    format!("another agent of this name deploys on {}", printable(&at)),
+                    watch,
+                    left,
+                ));
+            }
+            watch = Some(client.watch(&entry_path(&holder.host)).await?.1);
+        }
+        Ok(None)
+    }
+
+    /// Returns what this host's slots say: one try and the pause after it take no longer, whatever becomes of the session.
+    fn holder(&self, pause: Duration) -> Holder {
+        let rules = self.machine.rules();
+        Holder {
+            host: rules.host.clone(),
+            at: rules.place.clone(),
+            seconds: rules.commands_max.saturating_add(pause + rules.slack).as_secs(),
+        }
+    }
+}
+
+/// Returns what to wait for until this host holds a lock; a candidate that somebody has deleted is forgotten.
+async fn queued<C: Client>(
+    client: &C,
+    lock: &mut Option<AgentLock>,
+) -> Result<Option<Hold<C::Watch>>, C::Error> {
+    let Some(candidate) = lock else {
+        return Ok(None);
+    };
+    Ok(match candidate.position(client).await? {
+        Position::First => None,
+        Position::Behind(before, watch) => hold(
+            format!("another host is first, by {}", printable(&before)),
+            [watch],
+            LOOK,
+        ),
+        Position::Deleted => {
+            *lock = None;
+            hold("its place in the queue was deleted", None, Duration::ZERO)
+        }
+    })
+}
+
+/// Returns how many hosts may deploy at once.
+async fn slots<C: Client>(client: &C, parallel: Parallel) -> Result<usize, C::Error> {
+    if let Parallel::Count(count) = parallel {
+        return Ok(count);
+    }
+    let roster = Scope::new(vec![ZnodePath::fixed(ROSTER_PATH)], Vec::new());
+    Ok(parallel.slots(&Fleet::of(&client.observe(&roster).await?).roster))
+}
+
+fn hold<W>(
+    why: impl Into<String>,
+    watches: impl IntoIterator<Item = W>,
+    at_most: Duration,
+) -> Option<Hold<W>> {
+    Some(Hold {
+        why: why.into(),
+        watches: watches.into_iter().collect(),
+        at_most,
+    })
+}
+
+fn names(hosts: &[String]) -> String {
+    let hosts: Vec<String> = hosts.iter().map(|host| printable(host).into_owned()).collect();
+    listed(&hosts, NAMED_MAX)
+}

@@ -1,0 +1,91 @@
+//! The host's entry in the roster: a sync can miss the host by it, and two agents of one name never deploy at a time.
+
+use std::time::Duration;
+
+use super::machine::{Machine, SessionError};
+use super::state::{Agent, Halt, OrHalt};
+use crate::convergence::slot::{self, Holder};
+use crate::exchange::Client;
+use crate::exchange::agent_locks::AgentLock;
+use crate::exchange::roster::{entry_path, remember_host};
+use crate::model::cluster::{Deploying, Enrolment};
+use crate::model::{DataVersion, utc};
+
+impl<M: Machine> Agent<M> {
+    /// Writes to the roster that this host is in service and deploys nothing now. A failure is only logged.
+    pub(super) async fn enrol(&mut self, client: &M::Client) {
+        let rules = self.machine.rules();
+        let renew = |known, _| {
+            let mut known = self.renewed(known);
+            known.deploying = known.deploying.filter(|other| other.at != rules.place);
+            Some(known)
+        };
+        match remember_host(client, &rules.host, renew).await {
+            Ok(_) => self.is_entered = false,
+            Err(error) => self.warn(format!("nobody will miss this host: {error}")),
+        }
+    }
+
+    /// Writes to the roster that this agent deploys from now on. If another agent of its name may still be deploying,
+    /// returns instead where that one runs, and for how much longer at most.
+    pub(super) async fn enter_alone(
+        &mut self,
+        client: &M::Client,
+        holder: &Holder,
+        now_ms: i64,
+    ) -> Result<Option<(String, Duration)>, SessionError<M>> {
+        let mut twin = None;
+        let renew = |known, since_ms| {
+            let mut known = self.renewed(known);
+            let ours = Deploying {
+                at: holder.at.clone(),
+                seconds: holder.seconds,
+            };
+            let other = known
+                .deploying
+                .replace(ours)
+                .filter(|other| other.at != holder.at);
+            twin = other.and_then(|other| Some((other.at, slot::left(other.seconds, since_ms, now_ms)?)));
+            twin.is_none().then_some(known)
+        };
+        match remember_host(client, &holder.host, renew).await {
+            // Agents need not be allowed to write the roster.
+            Err(error) if M::Client::is_refused(&error) => {
+                self.warn(format!("nobody will miss this host: {error}"))
+            }
+            entered => {
+                self.is_entered |= twin.is_none();
+                entered?;
+            }
+        }
+        Ok(twin)
+    }
+
+    /// Releases the lock of the role that this host has kept from an earlier deploy; returns false if it must stay,
+    /// because another agent of this name may be deploying under it.
+    pub(super) async fn release_role(&mut self, client: &M::Client) -> Result<bool, Halt<M>> {
+        let rules = self.machine.rules();
+        let Some(role) = &rules.role else {
+            return Ok(true);
+        };
+        let Some(lock) = AgentLock::of_role(client, role, &[&rules.host]).await.or_halt()? else {
+            return Ok(true);
+        };
+        if let Some(entry) = client.get_permitted(&entry_path(&rules.host)).await.or_halt()?
+            && let Some(twin) = Enrolment::new(&entry.data, DataVersion::ANY).deploying
+            && twin.at != rules.place
+        {
+            let now_ms = self.server_clock(client).await?.now_ms(client);
+            if slot::left(twin.seconds, entry.stat.mtime_ms, now_ms).is_some() {
+                return Ok(false);
+            }
+        }
+        lock.release(client).await.or_halt()?;
+        Ok(true)
+    }
+
+    fn renewed(&self, known: Option<Enrolment>) -> Enrolment {
+        let role = self.machine.rules().role.as_deref();
+        known.unwrap_or_default().renewed(role, &utc(self.machine.time()))
+    }
+}

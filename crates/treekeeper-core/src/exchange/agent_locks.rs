@@ -1,0 +1,219 @@
+//! The locks between hosts that deploy, as zc.zkdeployment's agents take them: below `/agent-locks` one host at a time,
+//! and below `/role-locks` one host of a role, which keeps its lock if it fails.
+
+use serde::{Deserialize, Serialize};
+
+use super::client::{Client, TRIES_MAX, contended, creation, refusal};
+use super::host_node::owns;
+use super::{Found, Heard, Kind, Mode};
+use crate::model::ZnodePath;
+use crate::model::lock_queue::Queue;
+
+const LOCKS: &str = "/agent-locks";
+/// Begins the name of a lock's directory of slots; the name of its queue begins with a comma.
+const HELD: &str = "held";
+const ROLES: &str = "/role-locks";
+/// Begins the names of a role's candidates.
+const ROLE_PREFIX: &str = "lr-";
+
+/// A candidate in the queue of a lock: the first one holds it.
+#[derive(Debug)]
+pub struct AgentLock {
+    directory: String,
+    name: String,
+    /// Whether the host had it before it asked: it has failed, or was killed.
+    pub is_left: bool,
+}
+
+/// A candidate's position.
+pub enum Position<W> {
+    First,
+    /// Behind this candidate, which is watched.
+    Behind(String, W),
+    /// Somebody has deleted it.
+    Deleted,
+}
+
+/// The data of a role's candidate.
+#[derive(Debug, Serialize, Deserialize)]
+struct Requestor {
+    /// The name of the host's node.
+    requestor: String,
+    /// The machine's name.
+    hostname: String,
+}
+
+impl AgentLock {
+    /// Queues for the lock of a path, such as `/shop`.
+    pub async fn enter<C: Client>(
+        client: &C,
+        of: &ZnodePath,
+        host: &str,
+        machine: &str,
+    ) -> Result<AgentLock, C::Error> {
+        let directory = queue_of(of);
+        for path in [LOCKS, &directory] {
+            client.create(path, b"", Kind::Open(Mode::Persistent)).await?;
+        }
+        let id = format!("{:032x}", client.id());
+        let prefix = format!("{directory}/{}", Queue::Kazoo.prefix(&id));
+        let data = format!("{machine} ({host})");
+        for _ in 0..TRIES_MAX {
+            let mut name = queue(client, &prefix, data.as_bytes(), Mode::EphemeralSequential).await?;
+            if name.is_none() {
+                name = client
+                    .children(&directory)
+                    .await?
+                    .into_iter()
+                    .find(|name| name.starts_with(&id));
+            }
+            if let Some(name) = name {
+                return Ok(AgentLock {
+                    directory,
+                    name,
+                    is_left: false,
+                });
+            }
+        }
+        Err(contended(client, "creating", &prefix))
+    }
+
+    /// Queues for the lock of a role; returns `None` if the role has no queue. A host that failed still holds it.
+    pub async fn enter_role<C: Client>(
+        client: &C,
+        role: &str,
+        host: &str,
+        machine: &str,
+    ) -> Result<Option<AgentLock>, C::Error> {
+        let directory = format!("{ROLES}/{role}");
+        if client.stat(&directory).await?.is_none() {
+            return Ok(None);
+        }
+        let us = Requestor {
+            requestor: host.to_owned(),
+            hostname: machine.to_owned(),
+        };
+        let data = serde_json::to_vec(&us).unwrap_or_default();
+        let prefix = format!("{directory}/{ROLE_PREFIX}");
+        for attempt in 0..TRIES_MAX {
+            if let Some(lock) = AgentLock::of_role(client, role, &[host]).await? {
+                return Ok(Some(AgentLock {
+                    is_left: attempt == 0,
+                    ..lock
+                }));
+            }
+            if let Some(name) = queue(client, &prefix, &data, Mode::PersistentSequential).await? {
+                return Ok(Some(AgentLock {
+                    directory,
+                    name,
+                    is_left: false,
+                }));
+            }
+        }
+        Err(contended(client, "creating", &prefix))
+    }
+
+    /// Returns the first candidate that one of these hosts has in the queue of a role.
+    pub async fn of_role<C: Client>(
+        client: &C,
+        role: &str,
+        hosts: &[&str],
+    ) -> Result<Option<AgentLock>, C::Error> {
+        let directory = format!("{ROLES}/{role}");
+        for name in candidates(client, &directory).await? {
+            // Our own candidates are open.
+            let node = client.get_permitted(&format!("{directory}/{name}")).await?;
+            let found = node.and_then(|node| serde_json::from_slice::<Requestor>(&node.data).ok());
+            if found.is_some_and(|found| hosts.contains(&found.requestor.as_str())) {
+                return Ok(Some(AgentLock {
+                    directory,
+                    name,
+                    is_left: true,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns its position in the queue.
+    pub async fn position<C: Client>(&self, client: &C) -> Result<Position<C::Watch>, C::Error> {
+        loop {
+            let names = candidates(client, &self.directory).await?;
+            let before = match names.iter().position(|name| *name == self.name) {
+                None => return Ok(Position::Deleted),
+                Some(0) => return Ok(Position::First),
+                Some(place) => format!("{}/{}", self.directory, names[place - 1]),
+            };
+            let (found, watch) = client.watch(&before).await?;
+            if !matches!(found, Found::Absent) {
+                return Ok(Position::Behind(before, watch));
+            }
+        }
+    }
+
+    /// Lets the next host continue.
+    pub async fn release<C: Client>(self, client: &C) -> Result<(), C::Error> {
+        client
+            .delete(&format!("{}/{}", self.directory, self.name))
+            .await
+            .map(drop)
+    }
+}
+
+/// Releases what a killed agent has left in the queue of a path's lock, on the session that this one continues.
+pub async fn release_left<C: Client>(client: &C, of: &ZnodePath) -> Result<(), C::Error> {
+    let directory = queue_of(of);
+    for name in client.children(&directory).await? {
+        let path = format!("{directory}/{name}");
+        if owns(client, &path).await? {
+            client.delete(&path).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the directory of the slot that outlives the session of the holder of this path's lock.
+pub fn slot_directory(of: &ZnodePath) -> ZnodePath {
+    ZnodePath::fixed(LOCKS).join(&format!("{HELD}{}", of.as_str().replace('/', ",")))
+}
+
+/// Returns the directories of the slots of all locks, as far as they may be listed.
+pub async fn slot_directories<C: Client>(client: &C) -> Result<Vec<ZnodePath>, C::Error> {
+    let names = match client.children(LOCKS).await {
+        Err(error) if C::is_denied(&error) => Vec::new(),
+        names => names?,
+    };
+    let names = names.iter().filter(|name| name.starts_with(HELD));
+    Ok(names.map(|name| ZnodePath::fixed(LOCKS).join(name)).collect())
+}
+
+fn queue_of(path: &ZnodePath) -> String {
+    format!("{LOCKS}/{}", path.as_str().replace('/', ","))
+}
+
+/// Creates a candidate and returns its name; `None` if the reply was lost. A repeated request could leave a second
+/// candidate, which nobody would release.
+async fn queue<C: Client>(
+    client: &C,
+    prefix: &str,
+    data: &[u8],
+    mode: Mode,
+) -> Result<Option<String>, C::Error> {
+    let ask = creation(prefix, data, Kind::Open(mode));
+    match client.ask_once(&ask).await? {
+        Heard::Created(created) => Ok(Some(created.path.name().to_owned())),
+        Heard::Lost(_) => Ok(None),
+        heard => Err(refusal(client, &ask, heard)),
+    }
+}
+
+/// Returns the candidates of a queue, the holder first.
+async fn candidates<C: Client>(client: &C, directory: &str) -> Result<Vec<String>, C::Error> {
+    let mut names = client.children(directory).await?;
+    if directory.starts_with(LOCKS) {
+        return Ok(Queue::Kazoo.sorted(names));
+    }
+    names.retain(|name| name.starts_with(ROLE_PREFIX));
+    names.sort();
+    Ok(names)
+}

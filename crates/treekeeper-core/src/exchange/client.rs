@@ -1,0 +1,158 @@
+//! A ZooKeeper session, as the protocols of agents and daemons use it.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use super::{Ask, Fault, Found, Heard, Kind, NewNode, Read, Stat};
+use crate::model::cluster::Host;
+use crate::model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
+use crate::operation::{OpFault, Scope};
+
+/// Attempts to write a znode that other clients write at the same time.
+pub(super) const TRIES_MAX: usize = 5;
+
+/// A znode as it was read.
+#[derive(Clone, Debug)]
+pub struct Node {
+    pub data: SharedBytes,
+    pub stat: Stat,
+}
+
+/// One session, on a real server or in the simulator.
+///
+/// Every request fails if the session ends, its deadline passes, or the server refuses it for a reason that the method's
+/// result cannot express, such as NoAuth. The provided methods repeat a request after a broken connection, so a write may
+/// find its own effect.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Client {
+    type Error: Display;
+    /// Ends when a znode may have been written, created or deleted, or the session has ended.
+    type Watch: Future<Output = ()> + Unpin;
+
+    /// Returns the session's id.
+    fn id(&self) -> i64;
+    /// Returns the session timeout that the servers granted.
+    fn timeout(&self) -> Duration;
+    /// Returns whether the session is known to have ended.
+    fn is_over(&self) -> bool;
+    /// Returns the time by a monotonic clock of this process.
+    fn now(&self) -> Duration;
+    /// Returns the error for a fault.
+    fn error_of(&self, fault: Fault) -> Self::Error;
+    /// Returns whether an error is NoAuth.
+    fn is_denied(error: &Self::Error) -> bool;
+    /// Returns whether an error is the server's answer, so that another session would not help.
+    fn is_refused(error: &Self::Error) -> bool;
+
+    /// Sends a request, again after each broken connection.
+    async fn ask(&self, ask: &Ask) -> Result<Heard, Self::Error>;
+    /// Sends a request once; `Heard::Lost` if the connection broke.
+    async fn ask_once(&self, ask: &Ask) -> Result<Heard, Self::Error>;
+    /// Reads a znode, which may be absent or unreadable, and watches it from that moment on.
+    async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), Self::Error>;
+    /// Reads subtrees and single znodes in batches.
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, Self::Error>;
+    /// Reads the hosts that are connected.
+    async fn hosts(&self) -> Result<Vec<Host>, Self::Error>;
+    /// Waits until a broken connection is back, or the session has ended.
+    async fn reconnected(&self);
+
+    /// Reads a znode; `None` if it is absent.
+    async fn get(&self, path: &str) -> Result<Option<Node>, Self::Error> {
+        let ask = Ask::Read(vec![Read::Data(ZnodePath::spelled(path))]);
+        match read(self, &ask).await? {
+            Found::Data(data, stat) => Ok(Some(Node { data, stat })),
+            _ => Ok(None),
+        }
+    }
+
+    /// Like [`Client::get`], but a znode that may not be read counts as absent.
+    async fn get_permitted(&self, path: &str) -> Result<Option<Node>, Self::Error> {
+        match self.get(path).await {
+            Err(error) if Self::is_denied(&error) => Ok(None),
+            read => read,
+        }
+    }
+
+    /// Lists a znode's children; none if it is absent.
+    async fn children(&self, path: &str) -> Result<Vec<String>, Self::Error> {
+        let ask = Ask::Read(vec![Read::Children(ZnodePath::spelled(path))]);
+        match read(self, &ask).await? {
+            Found::Children(names) => Ok(names),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns a znode's stat; `None` if it is absent.
+    async fn stat(&self, path: &str) -> Result<Option<Stat>, Self::Error> {
+        let ask = Ask::Stat(ZnodePath::spelled(path));
+        match self.ask(&ask).await? {
+            Heard::Stat(stat, _) => Ok(stat),
+            heard => Err(refusal(self, &ask, heard)),
+        }
+    }
+
+    /// Creates a znode and returns its path; `None` if it exists. Fails without its parent.
+    async fn create(&self, path: &str, data: &[u8], kind: Kind) -> Result<Option<ZnodePath>, Self::Error> {
+        let ask = creation(path, data, kind);
+        match self.ask(&ask).await? {
+            Heard::Created(created) => Ok(Some(created.path)),
+            Heard::Refused(_, OpFault::NodeExists) => Ok(None),
+            heard => Err(refusal(self, &ask, heard)),
+        }
+    }
+
+    /// Writes a znode at a data version and returns its new stat; `None` if it is at another one, or absent.
+    async fn set(&self, path: &str, data: &[u8], at: DataVersion) -> Result<Option<Stat>, Self::Error> {
+        let ask = Ask::Set(ZnodePath::spelled(path), data.to_vec(), at);
+        match self.ask(&ask).await? {
+            Heard::Stat(stat, _) => Ok(stat),
+            Heard::Refused(_, OpFault::BadVersion | OpFault::NoNode) => Ok(None),
+            heard => Err(refusal(self, &ask, heard)),
+        }
+    }
+
+    /// Deletes a znode at any data version; returns whether it existed.
+    async fn delete(&self, path: &str) -> Result<bool, Self::Error> {
+        let ask = Ask::Delete(ZnodePath::spelled(path));
+        match self.ask(&ask).await? {
+            Heard::Done => Ok(true),
+            Heard::Refused(_, OpFault::NoNode) => Ok(false),
+            heard => Err(refusal(self, &ask, heard)),
+        }
+    }
+}
+
+/// Returns the request that creates a znode.
+pub(super) fn creation(path: &str, data: &[u8], kind: Kind) -> Ask {
+    Ask::Create(NewNode::Other(ZnodePath::spelled(path), data.to_vec(), kind))
+}
+
+/// Returns the error for an answer that the caller cannot continue with.
+pub(super) fn refusal<C: Client + ?Sized>(client: &C, ask: &Ask, heard: Heard) -> C::Error {
+    let (action, path) = ask.subject();
+    client.error_of(match heard {
+        Heard::Refused(_, cause) => Fault::refused(action, path, cause),
+        heard => Fault::unexpected(action, path, &heard),
+    })
+}
+
+/// Returns the error after [`TRIES_MAX`] attempts.
+pub(super) fn contended<C: Client>(client: &C, action: &'static str, path: &str) -> C::Error {
+    client.error_of(Fault::Contended {
+        action,
+        path: path.to_owned(),
+        tries: TRIES_MAX,
+    })
+}
+
+async fn read<C: Client + ?Sized>(client: &C, ask: &Ask) -> Result<Found, C::Error> {
+    let heard = match client.ask(ask).await? {
+        Heard::Found(mut found) if found.len() == 1 => match found.remove(0) {
+            Found::Refused(cause) => Heard::Refused(None, cause),
+            found => return Ok(found),
+        },
+        heard => heard,
+    };
+    Err(refusal(client, ask, heard))
+}

@@ -1,0 +1,80 @@
+//! A host's own node, as its agent keeps it: ephemeral, complete from its first instant, and never taken from another.
+
+use super::client::{Client, TRIES_MAX, contended, refusal};
+use super::{Ask, Fault, Found, Heard, Kind, Mode};
+use crate::model::cluster::HostsNode;
+use crate::model::{DataVersion, Properties, ZnodePath, decode};
+use crate::operation::OpFault;
+
+/// Who owns a host's node after it was claimed.
+#[derive(Debug)]
+pub enum Claim {
+    /// This session.
+    Ours,
+    /// This session, which has replaced a persistent node with these properties.
+    Replaced(Properties),
+    /// Another session, which lives.
+    Taken,
+}
+
+/// Makes a host's node this session's, with these data; one that has them already is not written.
+pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) -> Result<Claim, C::Error> {
+    let text = path.as_str();
+    for _ in 0..TRIES_MAX {
+        let Some(old) = client.get(text).await? else {
+            if client
+                .create(text, data, Kind::Open(Mode::Ephemeral))
+                .await?
+                .is_some()
+            {
+                return Ok(Claim::Ours);
+            }
+            continue;
+        };
+        let at = old.stat.data_version();
+        if old.stat.ephemeral_owner == 0 {
+            let ask = Ask::Replace(path.clone(), data.to_vec(), at);
+            // Not repeated: another agent of this name may have created the node again, at the same data version.
+            match client.ask_once(&ask).await? {
+                Heard::Done => return Ok(Claim::Replaced(decode(&old.data).into_properties())),
+                Heard::Lost(_) | Heard::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
+                heard => return Err(refusal(client, &ask, heard)),
+            }
+        } else if old.stat.ephemeral_owner != client.id() {
+            return Ok(Claim::Taken);
+        } else if *old.data == *data || client.set(text, data, at).await?.is_some() {
+            return Ok(Claim::Ours);
+        }
+    }
+    Err(contended(client, "creating", text))
+}
+
+/// Returns whether this session owns an ephemeral znode.
+pub async fn owns<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
+    match client.stat(path).await {
+        Err(error) if C::is_denied(&error) => Ok(false),
+        stat => Ok(stat?.is_some_and(|stat| stat.ephemeral_owner == client.id())),
+    }
+}
+
+/// Returns whether the hosts' node has not been written since it had this data version.
+pub async fn is_asked_for<C: Client>(
+    client: &C,
+    hosts: &ZnodePath,
+    at: DataVersion,
+) -> Result<bool, C::Error> {
+    let stat = client.stat(hosts.as_str()).await?;
+    Ok(stat.is_some_and(|stat| stat.data_version() == at))
+}
+
+/// Reads the hosts' node, and watches it from that moment on.
+pub async fn watch_hosts<C: Client>(
+    client: &C,
+    path: &ZnodePath,
+) -> Result<(Option<HostsNode>, C::Watch), C::Error> {
+    match client.watch(path.as_str()).await? {
+        (Found::Data(data, stat), watch) => Ok((Some(HostsNode::new(&data, stat.data_version())), watch)),
+        (Found::Refused(cause), _) => Err(client.error_of(Fault::refused("reading", path.as_str(), cause))),
+        (_, watch) => Ok((None, watch)),
+    }
+}

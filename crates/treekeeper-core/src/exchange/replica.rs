@@ -1,0 +1,125 @@
+//! What the daemons of one cluster share through ZooKeeper: the election, the requests for the leader, and its heals.
+
+use jiff::Timestamp;
+
+use super::own_node::{create_below_own, create_own};
+use super::{Client, Mode};
+use crate::model::lock_queue::Syncer;
+use crate::model::{DataVersion, printable};
+use crate::reconciler::election::{self, LEADER_PATH};
+use crate::reconciler::requests::{LOOK, REQUESTS_PATH, Request};
+use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
+
+/// One daemon among the others.
+#[derive(Debug, Default)]
+pub struct Replica {
+    /// What was healed; a new leader first reads what the previous one has left.
+    pub heals: Option<Heals>,
+    /// The session that last took part in the election.
+    candidate: Option<i64>,
+}
+
+/// The result of an election.
+#[derive(Clone, Debug)]
+pub struct Elected {
+    pub role: Role,
+    /// Who leads, safe to print.
+    pub leader: Option<String>,
+    /// When the leader's candidate was created, in milliseconds since 1970 by the server's clock.
+    since_ms: i64,
+}
+
+impl Replica {
+    /// Takes part in the election; `data` says who we are. The candidate is created if this session has none.
+    pub async fn elect<C: Client>(&mut self, client: &C, data: &[u8]) -> Result<Elected, C::Error> {
+        if self.candidate.replace(client.id()) != Some(client.id()) {
+            // Another daemon may have led meanwhile, also if the session was replaced within an operation.
+            self.heals = None;
+        }
+        let mut names = client.children(LEADER_PATH).await?;
+        if election::role(&names, client.id()).is_none() {
+            let path = format!("{LEADER_PATH}/{}", election::candidate(client.id()));
+            create_below_own(client, &path, data, Mode::EphemeralSequential).await?;
+            names = client.children(LEADER_PATH).await?;
+        }
+        // Somebody may have deleted the candidate already.
+        let role = election::role(&names, client.id()).unwrap_or(Role::Standby);
+        if role == Role::Standby {
+            self.heals = None;
+        }
+        let leader = match election::first(&names) {
+            Some(first) => client.get(&format!("{LEADER_PATH}/{first}")).await?,
+            None => None,
+        };
+        let since_ms = leader.as_ref().map_or(0, |leader| leader.stat.ctime_ms);
+        let leader = leader.and_then(|leader| Syncer::of(&String::from_utf8_lossy(&leader.data)));
+        Ok(Elected {
+            role,
+            leader: leader.map(|leader| printable(&leader.by).into_owned()),
+            since_ms,
+        })
+    }
+
+    /// Tells the leader that the branch may have moved.
+    pub async fn forward<C: Client>(client: &C) -> Result<(), C::Error> {
+        create_own(client, &format!("{REQUESTS_PATH}/{LOOK}"), b"")
+            .await
+            .map(drop)
+    }
+
+    /// Returns what was healed within the last hour, also by the previous leader.
+    pub async fn heals<C: Client>(
+        &mut self,
+        client: &C,
+        now: Moment,
+        time: Timestamp,
+    ) -> Result<&mut Heals, C::Error> {
+        Ok(match &mut self.heals {
+            Some(heals) => heals,
+            unread => {
+                let left = client.get(HEALS_PATH).await?;
+                unread.insert(
+                    left.map(|left| Heals::inherited(&left.data, now, time))
+                        .unwrap_or_default(),
+                )
+            }
+        })
+    }
+
+    /// Stores heals for the next leader. Call it before healing: this daemon may die in between.
+    pub async fn keep_heals<C: Client>(
+        client: &C,
+        heals: &Heals,
+        now: Moment,
+        time: Timestamp,
+    ) -> Result<(), C::Error> {
+        let data = heals.to_bytes(now, time);
+        if client.set(HEALS_PATH, &data, DataVersion::ANY).await?.is_none() {
+            create_own(client, HEALS_PATH, &data).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Elected {
+    /// Returns the requests for the leader, oldest first, each with its creation time and its path; none for a standby.
+    pub async fn requests<C: Client>(&self, client: &C) -> Result<Vec<(i64, String, Request)>, C::Error> {
+        let mut found = Vec::new();
+        if self.role == Role::Standby {
+            return Ok(found);
+        }
+        for name in client.children(REQUESTS_PATH).await? {
+            let path = format!("{REQUESTS_PATH}/{name}");
+            if let Some(node) = client.get(&path).await? {
+                let created_ms = node.stat.ctime_ms;
+                found.push((
+                    created_ms,
+                    path,
+                    Request::of(&name, &node.data, created_ms, self.since_ms),
+                ));
+            }
+        }
+        found.sort_by(|(at, path, _), (other_at, other, _)| (at, path).cmp(&(other_at, other)));
+        Ok(found)
+    }
+}

@@ -1,0 +1,88 @@
+//! The roster, which remembers hosts so that one that is gone is missed, and the canaries of the last rollout.
+//!
+//! An agent writes its own host's entry, and an operator any entry; neither holds the cluster lock.
+
+use super::client::{Client, TRIES_MAX, contended, creation, refusal};
+use super::own_node::create_directory;
+use super::{Heard, Kind, Mode};
+use crate::model::cluster::{Enrolment, ROLLOUT_PATH, ROSTER_PATH, Rollout};
+use crate::operation::OpFault;
+
+/// The result of a change to a host's entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remembered {
+    Written,
+    /// It says that already.
+    Unchanged,
+    /// Nothing is remembered of the host, or of any: the cluster was never synced.
+    Nothing,
+}
+
+/// Writes the entry that `change` makes of a host's entry, if it makes one. `change` also gets when the entry was
+/// written, in milliseconds since 1970 by the server's clock.
+pub async fn remember_host<C: Client>(
+    client: &C,
+    host: &str,
+    mut change: impl FnMut(Option<Enrolment>, i64) -> Option<Enrolment>,
+) -> Result<Remembered, C::Error> {
+    let path = entry_path(host);
+    for _ in 0..TRIES_MAX {
+        let old = client.get(&path).await?;
+        let known = old
+            .as_ref()
+            .map(|old| Enrolment::new(&old.data, old.stat.data_version()));
+        let new = change(known, old.as_ref().map_or(0, |old| old.stat.mtime_ms));
+        let is_written = match (old, new.map(|new| new.to_bytes())) {
+            (Some(_), None) => return Ok(Remembered::Unchanged),
+            (None, None) => return Ok(Remembered::Nothing),
+            (Some(old), Some(data)) => client.set(&path, &data, old.stat.data_version()).await?.is_some(),
+            (None, Some(data)) => {
+                let ask = creation(&path, &data, Kind::Open(Mode::Persistent));
+                match client.ask(&ask).await? {
+                    Heard::Created(_) => true,
+                    Heard::Refused(_, OpFault::NodeExists) => false,
+                    Heard::Refused(_, OpFault::NoNode) if create_directory(client, ROSTER_PATH).await? => {
+                        false
+                    }
+                    Heard::Refused(_, OpFault::NoNode) => return Ok(Remembered::Nothing),
+                    heard => return Err(refusal(client, &ask, heard)),
+                }
+            }
+        };
+        if is_written {
+            return Ok(Remembered::Written);
+        }
+    }
+    Err(contended(client, "writing", &path))
+}
+
+/// Forgets a host; returns whether it was remembered.
+pub async fn forget_host<C: Client>(client: &C, host: &str) -> Result<bool, C::Error> {
+    client.delete(&entry_path(host)).await
+}
+
+/// Removes a host from the canaries of the last rollout; returns whether it was one.
+pub async fn leave_rollout<C: Client>(client: &C, host: &str) -> Result<bool, C::Error> {
+    for _ in 0..TRIES_MAX {
+        let Some(node) = client.get(ROLLOUT_PATH).await? else {
+            return Ok(false);
+        };
+        let rollout = Rollout::new(&node.data);
+        let Some(mut rollout) = rollout.filter(|it| it.canaries.iter().any(|name| name == host)) else {
+            return Ok(false);
+        };
+        rollout.canaries.retain(|name| name != host);
+        if client
+            .set(ROLLOUT_PATH, &rollout.to_bytes(), node.stat.data_version())
+            .await?
+            .is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Err(contended(client, "writing", ROLLOUT_PATH))
+}
+
+pub(super) fn entry_path(host: &str) -> String {
+    format!("{ROSTER_PATH}/{host}")
+}

@@ -1,0 +1,229 @@
+//! Takes, renews and frees slots: those of `max_parallel`, and the single one of each `lock`.
+//!
+//! A slot that is freed and taken again starts at data version 0, so its version alone does not identify its holder. That
+//! matters once a slot may have expired, since several clients may then change it. Such a change also writes the slots'
+//! directory, at the data version that was read before the slot.
+
+use std::time::Duration;
+
+use super::client::{Client, Node, TRIES_MAX, contended, creation, refusal};
+use super::own_node::create_directory;
+use super::{Ask, Found, Heard, Kind, Mode, Multi, agent_locks};
+use crate::convergence::slot::{self, Held, Holder};
+use crate::model::ZnodePath;
+use crate::model::cluster::{OWN_PATH, SLOTS_PATH};
+use crate::operation::{Op, OpFault, Scope};
+
+/// How long a host waits if others take every slot that is freed.
+const CROWD_PAUSE: Duration = Duration::from_millis(100);
+/// A request that arrives at all does so within this many session timeouts.
+const TIMEOUTS_IN_FLIGHT_MAX: u32 = 3;
+
+/// A slot that is held.
+#[derive(Debug)]
+pub struct Slot {
+    directory: ZnodePath,
+    name: String,
+    holder: Holder,
+    /// It does not expire before this time of the client's clock.
+    until: Duration,
+}
+
+/// All slots are held.
+pub struct Full<W> {
+    /// By these hosts; none if other hosts are faster all the time.
+    pub hosts: Vec<String>,
+    /// One of the slots is watched.
+    pub watch: Option<W>,
+    /// One of them is free after this time, at the latest.
+    pub at_most: Option<Duration>,
+}
+
+impl Slot {
+    /// Takes one of `slots` slots below `directory`; `now_ms` is the time by the server's clock.
+    pub async fn take<C: Client>(
+        client: &C,
+        (directory, slots): (&ZnodePath, usize),
+        holder: &Holder,
+        now_ms: i64,
+    ) -> Result<Result<Slot, Full<C::Watch>>, C::Error> {
+        let (data, until) = (
+            holder.to_bytes(),
+            client.now() + Duration::from_secs(holder.seconds),
+        );
+        let slot = |name, until| Slot {
+            directory: directory.clone(),
+            name,
+            holder: holder.clone(),
+            until,
+        };
+        for _ in 0..TRIES_MAX {
+            if let Some(free) = slot::free(&client.children(directory.as_str()).await?, slots) {
+                if create(client, directory, &free, &data).await? {
+                    return Ok(Ok(slot(free, until)));
+                }
+                continue;
+            }
+            let mut held = read_slots(client, directory).await?;
+            // There may have been more of them.
+            held.retain(|slot| slot.name.parse::<usize>().is_ok_and(|name| name < slots));
+            if let Some(over) = held.iter().find(|slot| slot.left(now_ms).is_none()) {
+                let over = slot(over.name.clone(), Duration::ZERO);
+                let is_over = |node: &Node| {
+                    slot::left(Holder::new(&node.data).seconds, node.stat.mtime_ms, now_ms).is_none()
+                };
+                if over.change(client, Some(&data), is_over).await? {
+                    return Ok(Ok(Slot { until, ..over }));
+                }
+                continue;
+            }
+            // Hosts wait for different slots: otherwise a free one would wake them all, for one to get it.
+            let watched = directory.join(&(spread(&holder.host) % slots).to_string());
+            let (found, watch) = client.watch(watched.as_str()).await?;
+            if !matches!(found, Found::Absent) {
+                return Ok(Err(Full {
+                    at_most: held.iter().filter_map(|slot| slot.left(now_ms)).min(),
+                    hosts: held.into_iter().map(|slot| slot.holder.host).collect(),
+                    watch: Some(watch),
+                }));
+            }
+        }
+        Ok(Err(Full {
+            hosts: Vec::new(),
+            watch: None,
+            at_most: Some(CROWD_PAUSE),
+        }))
+    }
+
+    /// Restarts the slot's time; returns whether it was still held.
+    pub async fn renew<C: Client>(&mut self, client: &C, holder: &Holder) -> Result<bool, C::Error> {
+        let until = client.now() + Duration::from_secs(holder.seconds);
+        let is_held = self.change(client, Some(&holder.to_bytes()), |_| false).await?;
+        self.until = until;
+        Ok(is_held)
+    }
+
+    /// Frees the slot, unless it has expired and another agent has taken it.
+    pub async fn free<C: Client>(self, client: &C) -> Result<(), C::Error> {
+        self.change(client, None, |_| false).await.map(drop)
+    }
+
+    /// Writes the slot, or deletes it without `data`, if its holder has it or it `is_over`; returns whether it did.
+    async fn change<C: Client>(
+        &self,
+        client: &C,
+        data: Option<&[u8]>,
+        is_over: impl Fn(&Node) -> bool,
+    ) -> Result<bool, C::Error> {
+        let path = self.directory.join(&self.name);
+        let may_expire = || client.now() + client.timeout() * TIMEOUTS_IN_FLIGHT_MAX >= self.until;
+        let mut may_fence = true;
+        for _ in 0..TRIES_MAX {
+            let is_fenced = may_fence && may_expire();
+            let fence = if is_fenced {
+                client.get(self.directory.as_str()).await?
+            } else {
+                None
+            };
+            let is_meant = |node: &Node| {
+                Holder::new(&node.data).is(&self.holder.host, Some(&self.holder.at)) || is_over(node)
+            };
+            let Some(node) = client.get(path.as_str()).await?.filter(is_meant) else {
+                return Ok(false);
+            };
+            if may_fence && !is_fenced && may_expire() {
+                continue;
+            }
+            let fence = fence.map(|fence| {
+                Op::Set(
+                    self.directory.clone(),
+                    fence.data.to_vec(),
+                    fence.stat.data_version(),
+                )
+            });
+            let change = match data {
+                Some(data) => Op::Set(path.clone(), data.to_vec(), node.stat.data_version()),
+                None => Op::Delete(path.clone(), node.stat.data_version()),
+            };
+            let ask = Ask::Write(Multi::of_ops(fence.into_iter().chain([change]).collect()));
+            match client.ask_once(&ask).await? {
+                Heard::Applied(_) => return Ok(true),
+                // Agents of 0.2.0 need no WRITE on the directory, so it may not be granted.
+                Heard::Refused(_, OpFault::NoAuth) if is_fenced => may_fence = false,
+                Heard::Lost(_) | Heard::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
+                heard => {
+                    return Err(refusal(
+                        client,
+                        &Ask::Set(path, Vec::new(), node.stat.data_version()),
+                        heard,
+                    ));
+                }
+            }
+        }
+        Err(contended(client, "writing", path.as_str()))
+    }
+}
+
+/// Frees the slots of a host that deploys nothing now; with `at`, only those of that agent.
+pub async fn free_slots_of<C: Client>(client: &C, host: &str, at: Option<&str>) -> Result<(), C::Error> {
+    let of_locks = agent_locks::slot_directories(client).await?;
+    for directory in of_locks.into_iter().chain([ZnodePath::fixed(SLOTS_PATH)]) {
+        for Held { name, holder, .. } in read_slots(client, &directory).await? {
+            if holder.is(host, at) {
+                let (directory, until) = (directory.clone(), Duration::ZERO);
+                Slot {
+                    directory,
+                    name,
+                    holder,
+                    until,
+                }
+                .free(client)
+                .await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Creates a slot, and its directory if that is missing; returns false if another host was faster.
+async fn create<C: Client>(
+    client: &C,
+    directory: &ZnodePath,
+    name: &str,
+    data: &[u8],
+) -> Result<bool, C::Error> {
+    let (path, open) = (directory.join(name), Kind::Open(Mode::Persistent));
+    let ask = creation(path.as_str(), data, open);
+    match client.ask(&ask).await? {
+        Heard::Created(_) => return Ok(true),
+        // The reply to an earlier try may have been lost: only this agent writes these data.
+        Heard::Refused(_, OpFault::NodeExists) => {
+            return Ok(client
+                .get(path.as_str())
+                .await?
+                .is_some_and(|found| *found.data == *data));
+        }
+        Heard::Refused(_, OpFault::NoNode) if directory.as_str() == SLOTS_PATH => {
+            // Where only zc.zkdeployment syncs, none of treekeeper's znodes exist.
+            for path in [OWN_PATH, SLOTS_PATH] {
+                create_directory(client, path).await?;
+            }
+        }
+        Heard::Refused(_, OpFault::NoNode) => drop(client.create(directory.as_str(), b"", open).await?),
+        heard => return Err(refusal(client, &ask, heard)),
+    }
+    Ok(false)
+}
+
+async fn read_slots<C: Client>(client: &C, directory: &ZnodePath) -> Result<Vec<Held>, C::Error> {
+    let live = client
+        .observe(&Scope::new(vec![directory.clone()], Vec::new()))
+        .await?;
+    Ok(slot::held(&live, directory))
+}
+
+/// Returns a number that differs between most hosts.
+fn spread(host: &str) -> usize {
+    let add = |sum: usize, byte: u8| sum.wrapping_mul(31).wrapping_add(usize::from(byte));
+    host.bytes().fold(0, add)
+}

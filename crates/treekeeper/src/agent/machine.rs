@@ -1,0 +1,217 @@
+//! This machine, as the agent's protocol uses it: sessions, timers, signals, the run directory and commands.
+
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+use treekeeper_core::convergence::{Convergence, Failed};
+use treekeeper_core::exchange::agent::{Machine, Note, Rules, Watch, Woken};
+use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::model::{ClusterVersion, DataVersion, Value};
+use treekeeper_core::operation::Timestamp;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::Conclusion;
+
+use super::command::GRACE;
+use super::output::OUTPUT;
+use super::sources::{Sources, Unread};
+use super::work::Work;
+use super::{Agent, BEGUN, leftover};
+use crate::app::{Problem, audit};
+use crate::engine::intervene_on;
+use crate::progress::NOTE;
+use crate::service_manager;
+use crate::zk::{Session, ZkError};
+
+impl Machine for Agent {
+    type Client = Session;
+    type Problem = Problem;
+    type Work = Work;
+
+    fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    fn time(&self) -> Timestamp {
+        Timestamp::now()
+    }
+
+    fn note(&mut self, note: Note) {
+        match note {
+            Note::Info(text) => tracing::info!(target: NOTE, "{text}"),
+            Note::Warning(text) => tracing::warn!(target: NOTE, "{text}"),
+            Note::Status(text) => service_manager::status(&text),
+            Note::Ready => service_manager::ready(),
+            Note::Stopping => service_manager::stopping(),
+            Note::Deploying => self.metrics.begin(),
+            // Only the work knows whether it came as far as keeping its sources.
+            Note::Ran => self.upkeep.sources = Sources::kept(self.directory.path()),
+            Note::Overtaken => self.metrics.rest(),
+            Note::Ended {
+                failed: None,
+                seconds,
+            } => {
+                self.metrics.end("done", seconds);
+                self.note_installed();
+            }
+            Note::Ended {
+                failed: Some(failed),
+                seconds,
+            } => {
+                self.metrics.end("error", seconds);
+                if !failed.tail.is_empty() {
+                    let output = self.directory.path().join(OUTPUT);
+                    tracing::info!(target: NOTE, "the whole output is in {}", output.display());
+                }
+            }
+        }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.cancel.is_cancelled()
+    }
+
+    async fn cancelled(&self) {
+        self.cancel.cancelled().await;
+    }
+
+    async fn sleep(&self, span: Duration) {
+        tokio::time::sleep(span).await;
+    }
+
+    async fn wait<T>(&mut self, event: impl Future<Output = T>, span: Duration) -> Woken<T> {
+        tokio::select! {
+            woken = tokio::time::timeout(span, event) => woken.map_or(Woken::TimedOut, Woken::By),
+            Some(settings) = self.reloads.recv() => {
+                self.reload(settings);
+                Woken::Interrupted
+            }
+            () = self.cancel.cancelled() => Woken::Interrupted,
+        }
+    }
+
+    async fn resume(&self) -> Result<Option<Session>, ZkError> {
+        let Some(key) = self.directory.session(&self.connection.connect) else {
+            return Ok(None);
+        };
+        let session = Session::resume(&self.connection, &key).await?;
+        if session.is_some() {
+            tracing::info!(target: NOTE, "the agent before this one was killed: its session continues");
+        }
+        Ok(session)
+    }
+
+    async fn open(&self) -> Result<Session, ZkError> {
+        let session = Session::open(&self.connection).await?;
+        self.directory
+            .keep_session(&self.connection.connect, session.key());
+        Ok(session)
+    }
+
+    async fn close(&self, session: Session) {
+        let id = session.id();
+        session.close().await;
+        self.directory.forget_session(id);
+    }
+
+    fn is_fatal(error: &ZkError) -> bool {
+        matches!(
+            error,
+            ZkError::AuthFailed | ZkError::Anonymous | ZkError::Configuration(_)
+        )
+    }
+
+    fn convergence(&self) -> Convergence {
+        self.directory.convergence()
+    }
+
+    fn status(&self) -> String {
+        self.directory.status()
+    }
+
+    fn restore_status(&self, status: &str) {
+        self.directory.restore_status(status);
+    }
+
+    fn write_status(&self, version: &Value, status: &str) -> Result<(), Problem> {
+        self.directory.write_status(version, status)
+    }
+
+    fn write_version(&self, version: &Value) -> Result<(), Problem> {
+        self.directory.write_version(version)
+    }
+
+    async fn end_leftover(&self) {
+        let directory = self.directory.path().to_owned();
+        if spawn_blocking(move || leftover::end(&directory, GRACE))
+            .await
+            .unwrap_or(false)
+        {
+            tracing::warn!(target: NOTE, "the agent before this one was killed: what it ran is ended");
+        }
+    }
+
+    async fn prepare(
+        &self,
+        session: &Session,
+        (version, at): (&Value, DataVersion),
+        previous: Option<&Value>,
+    ) -> Result<Option<Result<Work, Failed>>, ZkError> {
+        match Sources::default()
+            .refreshed(session, (&self.rules.hosts, at), &self.settings.files)
+            .await
+        {
+            Ok(sources) => Ok(Some(self.work(sources.unwrap_or_default(), version, previous))),
+            Err(Unread::Overtaken) => Ok(None),
+            Err(Unread::Failed(failed)) => Ok(Some(Err(failed))),
+            Err(Unread::Session(error)) => Err(error),
+        }
+    }
+
+    async fn execute(&self, work: Work) -> Result<(), Failed> {
+        tracing::debug!(target: BEGUN, "{}", work.version);
+        let ran = spawn_blocking(move || work.run()).await;
+        ran.unwrap_or_else(|error| Err(Failed::new(error.to_string())))
+    }
+
+    async fn refresh(&mut self, session: &Session, at: DataVersion) -> Result<Option<Watch<Self>>, ZkError> {
+        self.refresh_sources(session, at).await
+    }
+
+    async fn repair(&mut self, convergence: &Convergence) -> Option<String> {
+        self.repair_if_due(convergence).await
+    }
+
+    async fn stop(&self, session: &Session, version: Value, why: String) -> bool {
+        let reason = format!("{} failed: {why}", ClusterVersion::from_value(&version).short());
+        let host = self.rules.hosts.join(&self.rules.host);
+        let entry = AuditEntry::new(
+            &audit::new_id(),
+            Timestamp::now(),
+            &self.settings.host,
+            ("stop", "stop"),
+            Some(&reason),
+        );
+        let command = Command::StopFailed {
+            version,
+            host,
+            reason,
+        };
+        match intervene_on(session, command, &self.settings.host, Timestamp::now()).await {
+            Ending::Stopped { .. } => {
+                tracing::warn!(target: NOTE, "ALL STOP is raised: no other host deploys it");
+                let done = Conclusion::done("ALL STOP: no host deploys and no sync runs.");
+                // Agents need not be allowed to write below /treekeeper.
+                if let Err(problem) = audit::record(session, &entry.concluded(&done, Timestamp::now())).await
+                {
+                    tracing::debug!("the stop is not in the audit log: {problem}");
+                }
+            }
+            Ending::Failed(_) | Ending::Unknown(_) if session.is_over() => return false,
+            Ending::Failed(failure) => tracing::warn!(target: NOTE, "ALL STOP is not raised: {failure}"),
+            Ending::Unknown(doubt) => tracing::warn!(target: NOTE, "ALL STOP may not be raised: {doubt}"),
+            // The hosts should run something else by now.
+            _ => {}
+        }
+        true
+    }
+}

@@ -1,0 +1,108 @@
+//! One try of a deploy: its files, its commands, and what they are told.
+
+use std::path::PathBuf;
+
+use serde::Serialize;
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::convergence::Failed;
+use treekeeper_core::model::{ClusterVersion, Value, write_json};
+
+use super::Agent;
+use super::command::{self, GRACE, Order};
+use super::files::{self, Rendered};
+use super::sources::Sources;
+
+/// What commands read from standard input.
+#[derive(Serialize)]
+struct Assignment<'a> {
+    version: serde_json::Value,
+    previous: serde_json::Value,
+    host: &'a str,
+    role: Option<&'a str>,
+}
+
+/// What one try does, away from the session.
+pub struct Work {
+    pub(super) version: String,
+    files: Vec<Rendered>,
+    sources: Sources,
+    order: Order,
+    deploy: Vec<String>,
+    after: Vec<String>,
+    directory: PathBuf,
+    cancel: CancellationToken,
+}
+
+impl Work {
+    pub(super) fn run(&self) -> Result<(), Failed> {
+        let run = |words: &[String]| command::run(&self.order.with(words), &self.directory, &self.cancel);
+        let keep = || self.sources.keep(&self.directory);
+        let deployed =
+            files::install(&self.files, &self.directory, run, keep).and_then(|()| run(&self.deploy));
+        // It also runs after a failure, as the original's.
+        let done = run(&self.after);
+        deployed.and(done)
+    }
+}
+
+impl Agent {
+    /// Renders the files of a version, and returns the work that deploys it.
+    pub(super) fn work(
+        &self,
+        sources: Sources,
+        version: &Value,
+        previous: Option<&Value>,
+    ) -> Result<Work, Failed> {
+        Ok(Work {
+            version: ClusterVersion::from_value(version).short(),
+            files: files::rendered(&self.settings.files, &sources.subtrees)?,
+            sources,
+            order: self.order(version, previous),
+            deploy: self.settings.deploy.clone(),
+            after: self.settings.after.clone(),
+            directory: self.directory.path().to_owned(),
+            cancel: self.cancel.clone(),
+        })
+    }
+
+    /// Returns what every command of a deploy gets; it names no program yet.
+    pub(super) fn order(&self, version: &Value, previous: Option<&Value>) -> Order {
+        Order {
+            words: Vec::new(),
+            input: self.assignment(version, previous),
+            variables: self.variables(version, previous),
+            timeout: self.settings.timeout,
+            grace: GRACE,
+            secret_names: self.settings.secret_names.clone(),
+        }
+    }
+
+    fn assignment(&self, version: &Value, previous: Option<&Value>) -> Vec<u8> {
+        let json = |value: &Value| {
+            let mut text = Vec::new();
+            write_json(value, &mut text);
+            serde_json::from_slice(&text).unwrap_or_default()
+        };
+        let assignment = Assignment {
+            version: json(version),
+            previous: previous.map(json).unwrap_or_default(),
+            host: &self.settings.host,
+            role: self.settings.role.as_deref(),
+        };
+        serde_json::to_vec(&assignment).unwrap_or_default()
+    }
+
+    fn variables(&self, version: &Value, previous: Option<&Value>) -> Vec<(&'static str, String)> {
+        let text = |value: &Value| match value {
+            Value::String(text) => text.to_str_lossy().into_owned(),
+            value => ClusterVersion::from_value(value).to_string(),
+        };
+        vec![
+            ("TREEKEEPER_VERSION", text(version)),
+            ("TREEKEEPER_PREVIOUS", previous.map(text).unwrap_or_default()),
+            ("TREEKEEPER_HOST", self.settings.host.clone()),
+            ("TREEKEEPER_ROLE", self.settings.role.clone().unwrap_or_default()),
+            ("TREEKEEPER_ZOOKEEPER", self.connection.connect.clone()),
+        ]
+    }
+}

@@ -1,0 +1,103 @@
+//! A session as the core's [`Client`], on which the protocols of agents and daemons run.
+
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use treekeeper_core::exchange::{Ask, Client, Fault, Found, Heard};
+use treekeeper_core::model::LiveTree;
+use treekeeper_core::model::cluster::Host;
+use treekeeper_core::operation::{Depth, OpFault, Scope};
+
+use super::answer::stat_of;
+use super::exchange::UNREADABLE_PAUSE;
+use super::{ReadMethod, Session, ZkError, observe, read_cluster};
+
+static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+impl Client for Session {
+    type Error = ZkError;
+    type Watch = BoxFuture<'static, ()>;
+
+    fn id(&self) -> i64 {
+        Session::id(self)
+    }
+
+    fn timeout(&self) -> Duration {
+        Session::timeout(self)
+    }
+
+    fn is_over(&self) -> bool {
+        Session::is_over(self)
+    }
+
+    fn now(&self) -> Duration {
+        ORIGIN.elapsed()
+    }
+
+    fn error_of(&self, fault: Fault) -> ZkError {
+        Session::error_of(self, fault)
+    }
+
+    fn is_denied(error: &ZkError) -> bool {
+        matches!(error, ZkError::Denied { .. })
+    }
+
+    fn is_refused(error: &ZkError) -> bool {
+        matches!(
+            error,
+            ZkError::Denied { .. } | ZkError::NoNode(_) | ZkError::Client { .. } | ZkError::Other { .. }
+        )
+    }
+
+    async fn ask(&self, ask: &Ask) -> Result<Heard, ZkError> {
+        self.repeat_ask(ask).await
+    }
+
+    async fn ask_once(&self, ask: &Ask) -> Result<Heard, ZkError> {
+        self.ask_until(ask, Instant::now() + self.request_timeout).await
+    }
+
+    async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), ZkError> {
+        loop {
+            let absent = match self
+                .repeat("reading", path, || self.client.watch_data(path))
+                .await
+            {
+                Ok((data, stat, watch)) => {
+                    return Ok((Found::Data(data.into(), stat_of(&stat)), watch.fired().boxed()));
+                }
+                Err(ZkError::NoNode(_)) => {
+                    self.repeat("watching", path, || self.client.watch_exists(path))
+                        .await
+                }
+                Err(error) => Err(error),
+            };
+            match absent {
+                Ok((None, watch)) => return Ok((Found::Absent, watch.fired().boxed())),
+                // It was created in between.
+                Ok((Some(_), _)) => {}
+                Err(ZkError::Denied { .. }) => {
+                    return Ok((
+                        Found::Refused(OpFault::NoAuth),
+                        tokio::time::sleep(UNREADABLE_PAUSE).boxed(),
+                    ));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    async fn observe(&self, scope: &Scope) -> Result<LiveTree, ZkError> {
+        observe(self, scope, ReadMethod::Batched).await
+    }
+
+    async fn hosts(&self) -> Result<Vec<Host>, ZkError> {
+        Ok(read_cluster(self, Depth::Hosts).await?.hosts)
+    }
+
+    async fn reconnected(&self) {
+        Session::reconnected(self).await;
+    }
+}

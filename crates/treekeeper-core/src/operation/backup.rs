@@ -36,6 +36,8 @@ pub(super) struct BackingUp {
     pub acls: BTreeMap<ZnodePath, Acl>,
     /// Why nothing more can be saved.
     refusal: Option<Unsaved>,
+    /// How many znodes the batches of earlier plans have overwritten without a backup, and why.
+    lost: Option<(usize, Unsaved)>,
 }
 
 impl Operation {
@@ -45,6 +47,13 @@ impl Operation {
         // A snapshot has hashes in place of values.
         if self.redaction.is_some() || self.options.is_comparison {
             return;
+        }
+        if self.backup.saved.is_empty() {
+            // A syncer with another lock style may have taken the number since the last plan.
+            let taken = self.cluster.history.as_ref();
+            self.attempt
+                .number
+                .take_if(|number| taken.is_some_and(|taken| taken.contains(number)));
         }
         let earlier = &self.earlier_trees();
         let commits = self.files.desired.as_ref().map(|new| Commits { new, earlier });
@@ -63,7 +72,18 @@ impl Operation {
             let is_saved = self.backup.saved.contains(&(path.clone(), node.mzxid));
             (!is_saved).then_some((original, node.czxid, node.mzxid))
         });
-        self.backup.wanted = overwritten.collect();
+        let wanted: Vec<_> = overwritten.collect();
+        if let Some(why) = self.unsaved().filter(|_| self.attempt.progress.is_some()) {
+            let left: BTreeSet<&ZnodePath> = wanted.iter().map(|(it, ..)| &it.path).collect();
+            let gone = self
+                .backup
+                .wanted
+                .iter()
+                .filter(|(it, ..)| !left.contains(&it.path));
+            let lost = gone.count() + self.backup.lost.as_ref().map_or(0, |(lost, _)| *lost);
+            self.backup.lost = (lost > 0).then_some((lost, why));
+        }
+        self.backup.wanted = wanted;
     }
 
     /// Returns why what the plan at hand overwrites cannot be saved, as far as that is known without the servers.
@@ -87,11 +107,13 @@ impl Operation {
     pub(super) fn judge_backup(&mut self) -> Option<Blocker> {
         let (znodes, unsaved) = (self.backup.wanted.len(), self.unsaved());
         let saved = self.backup.saved.len();
-        self.receipt.backup = (znodes + saved > 0).then(|| Backup {
+        let (lost, why_lost) = self.backup.lost.clone().unzip();
+        let lost = lost.unwrap_or(0);
+        self.receipt.backup = (znodes + saved + lost > 0).then(|| Backup {
             number: self.attempt.number.filter(|_| saved > 0),
             znodes: saved + if unsaved.is_none() { znodes } else { 0 },
-            not_saved: unsaved.as_ref().map_or(0, |_| znodes),
-            reason: unsaved.clone(),
+            not_saved: lost + unsaved.as_ref().map_or(0, |_| znodes),
+            reason: unsaved.clone().or(why_lost),
         });
         let blocks = |why: &Unsaved| self.context.backup.is_required && why.is_failure();
         unsaved.filter(blocks).map(|why| Blocker::NoBackup {

@@ -131,6 +131,8 @@ impl Operation {
         }
         match self.interrupted() {
             Some(request) => request,
+            // The reading after a barrier has neither the roster nor the rollout.
+            None if self.context.hosts.need_fleet() => self.read_in_lock(),
             None => self.read_locked(cluster, now),
         }
     }

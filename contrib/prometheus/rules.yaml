@@ -1,5 +1,8 @@
 # Alerts about `treekeeper serve`. Replicas of one cluster share one alert: labels that tell them apart are dropped.
 # Scrape each cluster with a label of its own if there are several.
+#
+# A timestamp is 0 from the start of a daemon until its first success. Rules about timestamps therefore take the newest
+# value of their whole period, which survives a restart, and hold only if the metric existed before that period.
 groups:
   - name: treekeeper
     rules:
@@ -12,7 +15,9 @@ groups:
           summary: No treekeeper answers
           description: New commits are not deployed, and drift is not seen.
       - alert: TreekeeperNotReconciling
-        expr: time() - max without (instance, pod) (treekeeper_reconcile_last_completed_timestamp_seconds) > 600
+        expr: |
+          time() - max without (instance, pod) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[10m])) > 600
+          and max without (instance, pod) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[5m] offset 10m))
         for: 1m
         labels:
           severity: critical
@@ -80,7 +85,10 @@ groups:
           summary: "{{ $value }} znodes are changed back after every heal"
           description: Another program writes what the commit defines.
       - alert: TreekeeperGitStale
-        expr: time() - max without (instance, pod) (treekeeper_git_last_success_timestamp_seconds) > 900 unless max without (instance, pod) (treekeeper_stopped) == 1
+        expr: |
+          time() - max without (instance, pod) (max_over_time(treekeeper_git_last_success_timestamp_seconds[15m])) > 900
+          and max without (instance, pod) (max_over_time(treekeeper_git_last_success_timestamp_seconds[5m] offset 15m))
+          unless max without (instance, pod) (treekeeper_stopped) == 1
         for: 1m
         labels:
           severity: warning

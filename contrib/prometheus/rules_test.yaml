@@ -145,3 +145,88 @@ tests:
               description: "`treekeeper status` shows who set it and why; `treekeeper resume` lifts it."
       - alertname: TreekeeperGitStale
         eval_time: 1h
+  # The clock of a test starts at 0 too, so these daemons start an hour later.
+  - name: a daemon whose first success takes five minutes is silent
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{instance="a"}
+        values: _x60 1x60
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{instance="a"}
+        values: _x60 0x4 3900+60x55
+      - series: treekeeper_git_last_success_timestamp_seconds{instance="a"}
+        values: _x60 0x4 3900+60x55
+      - series: treekeeper_state{instance="a",treekeeper_state="unknown"}
+        values: _x60 1 0x59
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname!="TreekeeperDown",alertstate="firing"}[2h])
+        eval_time: 2h
+        exp_samples: []
+  - name: a restart is silent, also under another name
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{instance="a"}
+        values: 1x120
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{instance="a"}
+        values: 0+60x59 stale
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{instance="b"}
+        values: _x60 0x4 3900+60x55
+      - series: treekeeper_git_last_success_timestamp_seconds{instance="a"}
+        values: 0+60x59 0x4 3900+60x55
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname!="TreekeeperDown"}[2h])
+        eval_time: 2h
+        exp_samples: []
+  - name: a daemon that never succeeds is reported after the usual time
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{instance="a"}
+        values: 1x120
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{instance="a"}
+        values: _x60 0x60
+      - series: treekeeper_git_last_success_timestamp_seconds{instance="a"}
+        values: _x60 0x60
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 71m
+        exp_samples:
+          - labels: '{alertname="TreekeeperNotReconciling"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - labels: '{alertname="TreekeeperNotReconciling"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 76m
+        exp_samples:
+          - labels: '{alertname="TreekeeperGitStale"}'
+            value: 1
+          - labels: '{alertname="TreekeeperNotReconciling"}'
+            value: 1
+  - name: a restart does not end an alert
+    interval: 1m
+    input_series:
+      - series: treekeeper_build_info{instance="a"}
+        values: 1x120
+      - series: treekeeper_reconcile_last_completed_timestamp_seconds{instance="a"}
+        values: 60x59 0x60
+      - series: treekeeper_git_last_success_timestamp_seconds{instance="a"}
+        values: 60x59 0x60
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 62m
+        exp_samples:
+          - labels: '{alertname="TreekeeperGitStale"}'
+            value: 1
+          - labels: '{alertname="TreekeeperNotReconciling"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - labels: '{alertname="TreekeeperGitStale"}'
+            value: 1
+          - labels: '{alertname="TreekeeperNotReconciling"}'
+            value: 1

@@ -9,7 +9,7 @@ RUN apt-get update \
     && apt-get install --yes --no-install-recommends ca-certificates git openssh-client \
     && rm -rf /var/lib/apt/lists/* \
     # ssh refuses to run as a user that has no name.
-    && useradd --key UID_MAX=65532 --uid 65532 --user-group --create-home --home-dir /var/lib/treekeeper treekeeper
+    && useradd --key UID_MAX=65532 --key GID_MAX=65532 --uid 65532 --user-group --create-home --home-dir /var/lib/treekeeper treekeeper
 COPY --from=build /installed/bin/treekeeper /usr/bin/treekeeper
 ENV TREEKEEPER_GIT_MIRROR=/var/lib/treekeeper/mirror
 USER 65532:65532

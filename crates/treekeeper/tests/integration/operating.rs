@@ -383,8 +383,16 @@ fn the_workflow_runs_no_command_that_the_page_does_not_run() {
         .filter_map(|line| line.trim_start().strip_prefix("- run: "))
         .collect();
     assert!(in_workflow.len() > 4, "{in_workflow:?}");
+    // These steps write to files of the runner; the tests of the package run the installation script.
+    let is_for_the_runner = |command: &str| command.contains(r#">> "$GITHUB_"#);
     for command in in_workflow {
-        assert!(run.contains(&command), "{command}");
+        assert!(run.contains(&command) || is_for_the_runner(command), "{command}");
+    }
+    let jobs: Vec<&str> = page.split("    runs-on: ").skip(1).collect();
+    assert_eq!(jobs.len(), 3);
+    for job in jobs {
+        let (before, _) = job.split_once("- run: treekeeper ").unwrap();
+        assert!(before.contains("- run: sh ci/install-treekeeper "), "{job}");
     }
 }
 

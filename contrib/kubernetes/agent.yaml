@@ -22,6 +22,8 @@ spec:
       labels: {app.kubernetes.io/name: treekeeper-agent}
     spec:
       automountServiceAccountToken: false
+      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+      enableServiceLinks: false
       # A running deploy gets some time to end.
       terminationGracePeriodSeconds: 40
       securityContext:

@@ -13,6 +13,8 @@ spec:
       labels: {app.kubernetes.io/name: treekeeper}
     spec:
       automountServiceAccountToken: false
+      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+      enableServiceLinks: false
       # A transaction in flight is finished.
       terminationGracePeriodSeconds: 20
       securityContext:

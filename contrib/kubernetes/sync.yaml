@@ -16,6 +16,8 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
+          # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+          enableServiceLinks: false
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -1,4 +1,9 @@
-//! The suites that keep the processors busy for minutes: `make test-all` runs them, `make test` does not.
+//! The suites that keep the processors busy for minutes, or that need the programs of `scripts/test-parts`:
+//! `make test-all` runs them, `make test` does not.
 
+#[path = "../support/mod.rs"]
+mod support;
+
+mod helm;
 mod linear;
 mod torture;

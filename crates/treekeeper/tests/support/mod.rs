@@ -13,6 +13,7 @@ pub mod in_process;
 pub mod keys;
 pub mod leaves;
 pub mod locks;
+pub mod manifests;
 pub mod mirror;
 pub mod original;
 pub mod other_client;

@@ -24,6 +24,7 @@ fn documents() -> Vec<(String, String)> {
         "",
         "docs",
         "docs/internals",
+        "contrib/helm/treekeeper",
         "contrib/kubernetes",
         "contrib/systemd",
     ];

@@ -1,0 +1,193 @@
+//! The Helm chart: linted and rendered by Helm, and checked like the plain manifests. It is never installed.
+
+// A broken case must end the test, in helpers as well.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use serde_json::{Value, json};
+
+use crate::support::manifests;
+
+const EVERY_VALUE: &str = r#"
+image: {repository: registry.example.com/treekeeper, tag: "1.0", pullPolicy: Always, pullSecrets: [registry]}
+replicas: 3
+config: |
+  zookeeper = "zk1:2181,zk2:2181/prod"
+  [git]
+  url = "https://git.example.com/ops/trees.git"
+  retries = 5
+secrets: {tokens: people, webhook: hook, gitSsh: key, gitHttps: login, extra: [zookeeper-tls, forge]}
+env: [{name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}]
+hosts: [other.example.com]
+ingress: {enabled: true, className: nginx, host: ops.example.com, tlsSecret: certificate, annotations: {a: b}}
+resources: {limits: {memory: 1Gi}}
+podAnnotations: {c: d}
+"#;
+
+#[test]
+fn the_default_values_give_a_daemon_without_an_ingress() {
+    let objects = rendered("{}");
+    let kinds: Vec<&Value> = objects.iter().map(|object| &object["kind"]).collect();
+    assert_eq!(kinds, ["ConfigMap", "Service", "Deployment"]);
+}
+
+#[test]
+fn the_values_of_the_readme_are_valid() {
+    let readme = fs::read_to_string(chart().join("README.md")).unwrap();
+    let (_, rest) = readme.split_once("```yaml\n").unwrap();
+    let objects = rendered(rest.split_once("```").unwrap().0);
+    let image = &container(&objects)["image"];
+    assert_eq!(image, "registry.example.com/treekeeper:0.2.0");
+}
+
+#[test]
+fn values_reach_the_deployment() {
+    let objects = rendered(EVERY_VALUE);
+    let deployment = object(&objects, "Deployment");
+    assert_eq!(deployment["spec"]["replicas"], 3);
+    let volumes = manifests::pod(deployment).unwrap()["spec"]["volumes"]
+        .as_array()
+        .unwrap();
+    let secrets = volumes
+        .iter()
+        .filter_map(|volume| volume["secret"]["secretName"].as_str());
+    assert_eq!(
+        secrets.collect::<Vec<_>>(),
+        ["people", "key", "login", "zookeeper-tls", "forge"]
+    );
+    let container = container(&objects);
+    assert_eq!(container["resources"]["limits"]["memory"], "1Gi");
+    let variables = manifests::variables(container);
+    let hosts = variables
+        .iter()
+        .find(|(name, _)| *name == "TREEKEEPER_SERVE_HOSTS");
+    assert_eq!(
+        serde_json::from_str::<Vec<String>>(hosts.unwrap().1).unwrap(),
+        [
+            "prod-treekeeper",
+            "prod-treekeeper.ops",
+            "prod-treekeeper.ops.svc",
+            "prod-treekeeper.ops.svc.cluster.local",
+            "ops.example.com",
+            "other.example.com"
+        ]
+    );
+}
+
+#[test]
+fn git_gets_the_https_credentials_for_their_host_only() {
+    let objects = rendered("secrets: {gitHttps: login}");
+    let secret = tempfile::tempdir().unwrap();
+    fs::write(
+        secret.path().join("credentials"),
+        "https://ada:word@git.example.com\n",
+    )
+    .unwrap();
+    let fill = |host: &str| {
+        let mounted = |value: &str| value.replace("/run/secrets/git", secret.path().to_str().unwrap());
+        let variables = manifests::variables(container(&objects)).into_iter();
+        let output = Command::new("sh")
+            .args(["-c", &format!("echo url=https://{host} | git credential fill")])
+            .current_dir(secret.path())
+            .env_clear()
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .envs([("GIT_CONFIG_NOSYSTEM", "1"), ("GIT_TERMINAL_PROMPT", "0")])
+            .envs(variables.map(|(name, value)| (name, mounted(value))))
+            .output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    assert_eq!(
+        fill("git.example.com"),
+        "protocol=https\nhost=git.example.com\nusername=ada\npassword=word\n"
+    );
+    assert_eq!(fill("other.example.com"), "");
+}
+
+#[test]
+fn only_a_sub_path_is_rewritten() {
+    let route = |values: &str| {
+        let objects = rendered(&format!("ingress: {{enabled: true, {values}}}"));
+        let ingress = object(&objects, "Ingress");
+        let path = &ingress["spec"]["rules"][0]["http"]["paths"][0];
+        let service = &object(&objects, "Service")["metadata"]["name"];
+        assert_eq!(&path["backend"]["service"]["name"], service);
+        json!([path["path"], path["pathType"], ingress["metadata"]["annotations"]])
+    };
+    assert_eq!(route("path: /"), json!(["/", "Prefix", null]));
+    assert_eq!(
+        route("path: /tk, nginxRewrite: false"),
+        json!(["/tk", "Prefix", null])
+    );
+    let annotations = json!({
+        "nginx.ingress.kubernetes.io/rewrite-target": "/$2",
+        "nginx.ingress.kubernetes.io/use-regex": "true",
+        "nginx.ingress.kubernetes.io/x-forwarded-prefix": "/tk",
+    });
+    assert_eq!(
+        route("path: /tk/"),
+        json!(["/tk(/|$)(.*)", "ImplementationSpecific", annotations])
+    );
+}
+
+#[test]
+fn values_that_cannot_work_are_refused() {
+    for (values, key) in [
+        ("ingress: {path: tk}", "path"),
+        ("secrets: {tokens: ''}", "tokens"),
+        ("image: {tag: 1.10}", "tag"),
+    ] {
+        let output = helm(&["template"], values);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && errors.contains(key),
+            "{values}: {errors}"
+        );
+    }
+}
+
+/// Lints the chart with these values, and returns the objects that it renders once they pass the manifest checks.
+fn rendered(values: &str) -> Vec<Value> {
+    let linted = helm(&["lint", "--strict"], values);
+    assert!(linted.status.success(), "{linted:?}");
+    let output = helm(&["template", "prod", "--namespace", "ops"], values);
+    assert!(output.status.success(), "{output:?}");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("rendered.yaml");
+    fs::write(&file, output.stdout).unwrap();
+    manifests::checked(&file)
+}
+
+fn helm(arguments: &[&str], values: &str) -> Output {
+    let parts = std::env::var_os("TREEKEEPER_TEST_PARTS").map(PathBuf::from);
+    let target = Path::new(env!("CARGO_BIN_EXE_treekeeper"))
+        .ancestors()
+        .nth(2)
+        .unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let file = home.path().join("values.yaml");
+    fs::write(&file, values).unwrap();
+    Command::new(parts.unwrap_or_else(|| target.join("parts/bin")).join("helm"))
+        .args(arguments)
+        .arg(chart())
+        .arg("--values")
+        .arg(file)
+        .env_clear()
+        .env("HOME", home.path())
+        .output()
+        .expect("Helm is there: scripts/test-parts installs it")
+}
+
+fn chart() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../contrib/helm/treekeeper")
+}
+
+fn object<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
+    objects.iter().find(|object| object["kind"] == kind).unwrap()
+}
+
+fn container(objects: &[Value]) -> &Value {
+    &manifests::pod(object(objects, "Deployment")).unwrap()["spec"]["containers"][0]
+}

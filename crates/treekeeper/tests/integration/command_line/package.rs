@@ -7,9 +7,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use treekeeper_testkit::locker::python;
-
-use crate::support::treekeeper::Treekeeper;
+use crate::support::manifests;
 
 /// Runs a program to its end, and returns what it printed.
 fn run(command: &mut Command) -> String {
@@ -40,6 +38,20 @@ fn the_debian_package_is_clean_and_works_from_a_folder() {
         "0",
     ];
     run(Command::new("lintian").args(lint).arg(&package));
+
+    check_the_installation_in_ci(&package, directory.path());
+    let depends = run(Command::new("dpkg-deb").args(["--field", &package, "Depends"]));
+    let depends: Vec<&str> = depends.trim().split(", ").collect();
+    // Without its epoch every version of git would do. The units reload with /bin/kill, which is in procps.
+    for needed in [
+        "adduser",
+        "ca-certificates",
+        "git (>= 1:2.31)",
+        "openssh-client",
+        "procps",
+    ] {
+        assert!(depends.contains(&needed), "{needed}: {depends:?}");
+    }
 
     let unpacked = directory.path().join("unpacked");
     run(Command::new("dpkg-deb").args(["-x", &package]).arg(&unpacked));
@@ -82,6 +94,64 @@ fn the_debian_package_is_clean_and_works_from_a_folder() {
     assert_eq!(String::from_utf8_lossy(&verify.stderr), "");
 }
 
+/// Runs the script of docs/ci.md on a package, with a wrong checksum and with the right one.
+fn check_the_installation_in_ci(package: &str, directory: &Path) {
+    let page = read("docs/ci.md");
+    let (_, rest) = page.split_once("```sh\n").unwrap();
+    let (script, _) = rest.split_once("```").unwrap();
+    let script: Vec<&str> = script.lines().filter(|line| !line.starts_with("url=")).collect();
+    let install = |checksum: &str| {
+        let script = script.join("\n").replace("CHECKSUM", checksum);
+        let mut command = Command::new("sh");
+        command.args(["-c", &script, "sh"]).arg(directory.join("ci"));
+        let output = command.env("url", format!("file://{package}")).output().unwrap();
+        (
+            output.status.success(),
+            directory.join("ci/usr/bin/treekeeper").exists(),
+        )
+    };
+    assert_eq!(install(&"0".repeat(64)), (false, false));
+    assert_eq!(
+        install(&run(Command::new("sha256sum").arg(package))[..64]),
+        (true, true)
+    );
+}
+
+fn read(file: &str) -> String {
+    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)).unwrap()
+}
+
+/// Returns the commands that `postinst` runs on a machine with systemd. They only print themselves.
+fn postinst(arguments: &[&str]) -> String {
+    let stubs = r#"adduser() { echo adduser "$@"; }; systemctl() { echo systemctl "$@"; }"#;
+    let script = read("contrib/debian/postinst").replace("/run/systemd/system", "/");
+    run(Command::new("/bin/sh")
+        .args(["-c", &format!("{stubs}\n{script}"), "postinst"])
+        .args(arguments)
+        .env("PATH", "/nonexistent"))
+}
+
+#[test]
+fn an_installation_starts_nothing_and_an_upgrade_waits_for_no_unit() {
+    let installation = "adduser --system --group --quiet --home /var/lib/treekeeper treekeeper\n\
+                        systemctl --system daemon-reload\n";
+    assert_eq!(postinst(&["configure"]), installation);
+    assert_eq!(
+        postinst(&["configure", "0.1.0"]),
+        format!("{installation}systemctl --system --no-block try-restart treekeeper-serve.service\n")
+    );
+}
+
+/// At each start systemd gives a state directory, with everything in it, to the unit's user.
+#[test]
+fn only_units_of_the_daemons_user_own_its_home() {
+    for name in ["agent", "serve", "sync"] {
+        let unit = read(&format!("contrib/systemd/treekeeper-{name}.service"));
+        let has = |wanted: &str| unit.lines().any(|line| line == wanted);
+        assert_eq!(has("StateDirectory=treekeeper"), has("User=treekeeper"), "{name}");
+    }
+}
+
 #[test]
 fn the_manifests_for_kubernetes_are_valid_and_set_known_keys() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../contrib/kubernetes");
@@ -92,30 +162,7 @@ fn the_manifests_for_kubernetes_are_valid_and_set_known_keys() {
         .filter(|file| file.extension().is_some_and(|end| end == "yaml"))
         .collect();
     assert_eq!(files.len(), 3, "{files:?}");
-    run(Command::new(python())
-        .args(["-m", "kubernetes_validate", "--strict"])
-        .args(&files));
-
     for file in files {
-        let text = std::fs::read_to_string(&file).unwrap();
-        let treekeeper = text
-            .lines()
-            .filter_map(variable)
-            .fold(Treekeeper::offline(), |treekeeper, (name, value)| {
-                treekeeper.with_environment(name, value)
-            });
-        let said = treekeeper.run(&["config", "check"]).expect(0).stderr;
-        assert!(
-            said.contains("TREEKEEPER_") && !said.contains("warning"),
-            "{}: {said}",
-            file.display()
-        );
+        manifests::checked(&file);
     }
-}
-
-/// Returns the name and value of a line such as `- {name: TREEKEEPER_LOCK_WAIT, value: 30s}`.
-fn variable(line: &str) -> Option<(&str, &str)> {
-    let fields = line.trim().strip_prefix("- {name: ")?.strip_suffix('}')?;
-    let (name, value) = fields.split_once(", value: ")?;
-    Some((name, value.trim_matches(['"', '\''])))
 }

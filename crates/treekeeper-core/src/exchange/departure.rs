@@ -28,7 +28,12 @@ impl Departure {
     /// Waits up to `wait` for the departure of these candidates.
     pub fn new(style: LockStyle, candidates: &[ZnodePath], wait: Duration) -> Departure {
         Departure {
-            queues: Queue::of(style),
+            // A sync that changes the style has taken both, whatever is configured.
+            queues: Queue::of(if candidates.len() > 1 {
+                LockStyle::Both
+            } else {
+                style
+            }),
             place: 0,
             ours: candidates.to_vec(),
             wait,

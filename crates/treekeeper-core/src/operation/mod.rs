@@ -98,8 +98,8 @@ pub enum Request {
         /// Data for an absent state node.
         state: Option<Vec<u8>>,
     },
-    /// Take the lock, waiting at most this long.
-    AcquireLock(Duration),
+    /// Take the lock, waiting at most this long; a style replaces the configured one.
+    AcquireLock(Duration, Option<crate::model::cluster::LockStyle>),
     /// Read these subtrees completely; what does not exist is left out of the tree.
     Observe(Scope),
     /// Run the operator's commands on a plan, until one refuses it.

@@ -95,7 +95,7 @@ impl Request {
             Request::Relate { .. } => "relate commits",
             Request::ReadFiles { .. } => "read files",
             Request::Prepare { .. } => "prepare nodes",
-            Request::AcquireLock(_) => "take the lock",
+            Request::AcquireLock(..) => "take the lock",
             Request::Observe(_) => "observe",
             Request::Approve(_) => "run before_sync commands",
             Request::ReadStore(_) => "read the backups",

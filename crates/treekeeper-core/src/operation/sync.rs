@@ -13,7 +13,7 @@ use super::{
 };
 use crate::gate::{self, Blocker, Relation, Target};
 use crate::layer;
-use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
+use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, LockStyle, ROOTS_PATH};
 use crate::model::remedy::Look;
 use crate::model::{
     Bump, ClusterVersion, DesiredTree, Grants, Intent, Properties, Revision, Text, Value, encode, utc,
@@ -358,7 +358,13 @@ impl Operation {
         if self.candidates.is_empty() {
             let wait = self.context.lock_wait;
             self.clock.asked_for_lock = self.clock.now;
-            return self.ask(Stage::Locking, Request::AcquireLock(wait));
+            // A sync that changes the lock style must also exclude those who still use the previous one.
+            let (policy, state) = (&self.options.policy, self.cluster.state.state());
+            let changes = policy.grants.adopt && state.is_some_and(|state| state.lock != policy.lock);
+            return self.ask(
+                Stage::Locking,
+                Request::AcquireLock(wait, changes.then_some(LockStyle::Both)),
+            );
         }
         self.read_in_lock()
     }

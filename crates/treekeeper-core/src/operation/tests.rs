@@ -146,7 +146,7 @@ impl World {
                 OLD => self.files_of(&self.deployed_files),
                 _ => self.files_of(&self.files),
             },
-            Request::AcquireLock(_) => Answer::Lock(self.lock.clone()),
+            Request::AcquireLock(..) => Answer::Lock(self.lock.clone()),
             Request::Observe(_) => Answer::Observed(Box::new(self.live.clone())),
             Request::Commit(commitment) => {
                 self.commitments.push(commitment);
@@ -224,7 +224,7 @@ fn name(request: &Request) -> &'static str {
         Request::Relate { .. } => "relate",
         Request::ReadFiles { .. } => "files",
         Request::Prepare { .. } => "prepare",
-        Request::AcquireLock(_) => "lock",
+        Request::AcquireLock(..) => "lock",
         Request::Observe(_) => "observe",
         Request::Approve(_) => "approve",
         Request::ReadStore(_) => "store",

@@ -22,7 +22,7 @@ pub fn step(request: &Request) -> String {
         }
         Request::ReadFiles { revision, .. } => format!("reads the tree files of {revision:.12}"),
         Request::Prepare { .. } => "creates what is absent of the nodes that a sync needs".to_owned(),
-        Request::AcquireLock(_) => {
+        Request::AcquireLock(..) => {
             "takes the cluster lock, after which all that was read so far is read again".to_owned()
         }
         Request::Observe(scope) => observe(scope),

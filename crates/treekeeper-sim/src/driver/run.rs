@@ -201,7 +201,7 @@ impl Driver<'_> {
                 session.run(&mut prepare).await?;
                 Answer::Done
             }
-            Request::AcquireLock(_) => self.acquire(request_timeout).await?,
+            Request::AcquireLock(_, style) => self.acquire(style, request_timeout).await?,
             Request::Observe(scope) => {
                 world.with_checker(|checker| checker.observe_begins(self.number));
                 let mut observed = session.observe_again(&scope, &self.expected).await?;
@@ -265,8 +265,12 @@ impl Driver<'_> {
         answer
     }
 
-    async fn acquire(&mut self, request_timeout: Duration) -> Result<Answer, Failure> {
-        let (style, session) = (self.drive.lock, &self.session);
+    async fn acquire(
+        &mut self,
+        style: Option<LockStyle>,
+        request_timeout: Duration,
+    ) -> Result<Answer, Failure> {
+        let (style, session) = (style.unwrap_or(self.drive.lock), &self.session);
         let id = |_: &Queue| session.world().draw(|random| random.hexadecimal(32));
         let ids = Queue::of(style).iter().map(id);
         let ids = ids.map(|id| session.access.tampering.id(id)).collect();

@@ -162,7 +162,7 @@ async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commi
                     .unwrap();
                 Answer::Done
             }
-            Step::AcquireLock(wait) => {
+            Step::AcquireLock(wait, _) => {
                 let mut lock = HeldLock::default();
                 zk::acquire(session, LockStyle::default(), "{}", wait, &mut lock)
                     .await

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
     Answer, CommitAnswer, Depth, Failure, FailureKind, LockAnswer, Outcome, Receipt, Request, Restricted,
@@ -68,7 +69,7 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
             Request::Done(receipt) => break *receipt,
             request => {
                 holds_trees |= matches!(request, Request::ReadFiles { .. } | Request::Observe(_));
-                if let (Request::AcquireLock(_), Some(digest)) = (&request, operation.tree_digest()) {
+                if let (Request::AcquireLock(..), Some(digest)) = (&request, operation.tree_digest()) {
                     // From here on the operation mostly waits for the servers.
                     force_aside(digest);
                 }
@@ -149,7 +150,7 @@ impl Driver<'_> {
     async fn perform_or_cancel(&mut self, request: Request) -> Answer {
         let patience = patience(&request);
         let left = abandoned(&request);
-        let takes_lock = matches!(request, Request::AcquireLock(_));
+        let takes_lock = matches!(request, Request::AcquireLock(..));
         if self.cancel.is_cancelled() && patience == Patience::None {
             return left;
         }
@@ -209,7 +210,7 @@ impl Driver<'_> {
                 zk::prepare(session, hosts.as_ref(), state.as_deref()).await?;
                 Answer::Done
             }
-            Request::AcquireLock(wait) => self.acquire(wait).await?,
+            Request::AcquireLock(wait, style) => self.acquire(wait, style).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
             Request::Approve(approval) => approve(&approval).await,
             Request::ReadStore(paths) => Answer::Store(zk::read_store(session, &paths).await?),
@@ -360,7 +361,7 @@ impl Driver<'_> {
         let (name, amount) = match request {
             Request::Fetch { .. } => ("fetching from git", Amount::Uncounted),
             Request::ReadFiles { .. } => ("reading znodes", Amount::Unknown),
-            Request::AcquireLock(_) => ("waiting for the lock", Amount::Uncounted),
+            Request::AcquireLock(..) => ("waiting for the lock", Amount::Uncounted),
             Request::Observe(_) => (
                 "reading znodes",
                 self.desired
@@ -413,14 +414,14 @@ impl Driver<'_> {
         self.git.as_mut().ok_or_else(no_repository)
     }
 
-    async fn acquire(&mut self, wait: Duration) -> Result<Answer, Failure> {
+    async fn acquire(&mut self, wait: Duration, style: Option<LockStyle>) -> Result<Answer, Failure> {
         let Link {
             access,
             session,
             lock,
             ..
         } = &mut *self.link;
-        let busy = zk::acquire(session, access.lock, &access.owner, wait, lock).await?;
+        let busy = zk::acquire(session, style.unwrap_or(access.lock), &access.owner, wait, lock).await?;
         Ok(Answer::Lock(match busy {
             Some(holder) => LockAnswer::Busy(holder),
             None => LockAnswer::Held {

@@ -423,3 +423,15 @@ fn first_lines(help: &str) -> String {
         .trim_end()
         .to_owned()
 }
+
+#[test]
+fn a_sync_that_changes_the_lock_style_waits_for_the_previous_lock() {
+    let scene = Scene::new();
+    scene.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
+    scene.treekeeper.run(&["sync", "--lock", "kazoo"]).expect(0);
+    let mut kazoo = OtherClientLock::new(Style::Kazoo, &scene.connect);
+    kazoo.hold();
+    scene.treekeeper.run(&["sync", "--adopt"]).expect(6);
+    kazoo.release();
+    scene.treekeeper.run(&["sync", "--adopt"]).expect(0);
+}

@@ -4,13 +4,14 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use crate::model::{from_hex, hex};
+use crate::model::{from_hex, hex, hmac};
 
 /// How every token begins, so that people and scanners recognise one.
-const PREFIX: &str = "tk_";
+pub const PREFIX: &str = "tk_";
 /// The longest name of a holder.
 const NAME_BYTES_MAX: usize = 64;
 
@@ -141,6 +142,11 @@ impl TokenHash {
         TokenHash(Sha256::digest(token.as_bytes()).into())
     }
 
+    /// Returns the key that encrypts this token in login cookies.
+    pub fn login_key(&self) -> [u8; 32] {
+        hmac(&self.0, b"treekeeper login")
+    }
+
     fn parse(text: &str) -> Option<TokenHash> {
         let hash = from_hex(text.as_bytes())?.try_into().ok()?;
         Some(TokenHash(hash))
@@ -160,7 +166,7 @@ impl fmt::Debug for TokenHash {
 }
 
 /// A new token, to be shown once.
-#[derive(Clone, PartialEq, Eq, Serialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct NewToken {
     pub token: String,
     /// Its line in the file of tokens.
@@ -247,6 +253,11 @@ impl Tokens {
         // All are compared, so that the time says nothing about which it was.
         let found = self.known.iter().filter(|(known, _)| known.is(hash));
         found.fold(None, |_, (_, holder)| Some(holder))
+    }
+
+    /// Returns the hashes of all tokens.
+    pub fn hashes(&self) -> impl Iterator<Item = &TokenHash> {
+        self.known.iter().map(|(hash, _)| hash)
     }
 }
 

@@ -4,12 +4,13 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The stable code of a diagnostic, a refusal or a failure. `explain` has a page for each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Code(&'static str);
+pub struct Code(#[schemars(pattern("^TK[0-9]{4}$"))] &'static str);
 
 /// The first code of refusals and failures; lower codes are about tree files.
 const FIRST_OF_REFUSALS: &str = "TK1000";

@@ -18,6 +18,9 @@ pub use pace::Moment;
 use pace::{Allowance, Chance, Due, Hooks};
 pub use schedule::{Drift, Holds, Role, Schedule, Syncing};
 
+/// Where replicas share the logins that have ended.
+pub const LOGOUTS_PATH: &str = "/treekeeper/logouts";
+
 /// The shortest time between two looks at what others write: the first after a silence is answered at once, and those
 /// behind it together.
 const GLANCE_PAUSE: Duration = Duration::from_secs(1);

@@ -3,7 +3,9 @@
 // One tab of a browser listens to the server and passes the news on to the others. Nobody listens while hidden.
 "use strict";
 (() => {
-  const CHANNEL = "treekeeper";
+  // The script is at BASE/assets/, also below the path of a proxy.
+  const BASE = new URL("..", document.currentScript.src).pathname;
+  const CHANNEL = `treekeeper${BASE}`;
   const WAIT_MIN = 1000;
   const WAIT_MAX = 60000;
   // News can be missed, and an answer may be older than the news: nothing stays wrong for longer.
@@ -102,7 +104,7 @@
       stop?.abort();
       say("Your login has ended. ");
       const link = document.createElement("a");
-      link.href = "/login";
+      link.href = `${BASE}login`;
       link.textContent = "Log in";
       news.append(link);
     } else if (message.lost) {
@@ -139,7 +141,7 @@
     let wait = WAIT_MIN;
     while (!signal.aborted && !isOver) {
       try {
-        const answer = await fetch("/api/v1/events", { signal, headers: { "Last-Event-ID": last } });
+        const answer = await fetch(`${BASE}api/v1/events`, { signal, headers: { "Last-Event-ID": last } });
         if (answer.status === 401 || answer.status === 403) return tell({ over: true });
         if (answer.ok) {
           wait = WAIT_MIN;

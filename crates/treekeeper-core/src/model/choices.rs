@@ -1,9 +1,10 @@
 //! What a team chooses once, in its configuration, and a saved plan remembers: words that mean the same everywhere.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What the properties of a `.zkx` file do to a node that another file defines.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Overlay {
     /// They are added to the node's, property by property; two overlays may not disagree.
@@ -24,7 +25,7 @@ impl Overlay {
 }
 
 /// Which commits move the version of `/hosts`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Bump {
     /// Every commit, as the original.
@@ -46,7 +47,7 @@ impl Bump {
 }
 
 /// What a sync does with drift.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum OnDrift {
     /// It makes the entire tree match the commit.

@@ -3,7 +3,8 @@
 //! HMAC-SHA256 (RFC 2104) under a random key, cut to 64 bits. A hash reveals nothing without its key; with
 //! it, a weak secret can be guessed, so a file that holds both must be kept private.
 
-use sha2::{Digest, Sha256};
+use hmac::{Hmac, Mac};
+use sha2::Sha256;
 
 use super::{from_hex, hex};
 
@@ -44,21 +45,11 @@ impl HashKey {
     }
 }
 
-/// The bytes of a block of SHA-256.
-const BLOCK: usize = 64;
-
-/// Returns the HMAC-SHA256 of `bytes` under a key that is no longer than a block.
-fn hmac(key: &[u8], bytes: &[u8]) -> [u8; 32] {
-    let padded = |pad: u8| {
-        let mut block = [pad; BLOCK];
-        block.iter_mut().zip(key).for_each(|(byte, key)| *byte ^= key);
-        block
-    };
-    let inner = Sha256::new().chain_update(padded(0x36)).chain_update(bytes);
-    let outer = Sha256::new()
-        .chain_update(padded(0x5c))
-        .chain_update(inner.finalize());
-    outer.finalize().into()
+/// Returns the HMAC-SHA256 of `bytes`.
+pub fn hmac(key: &[u8], bytes: &[u8]) -> [u8; 32] {
+    let mac =
+        Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC takes keys of any length"));
+    mac.chain_update(bytes).finalize().into_bytes().into()
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ pub use codec::{EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, jso
 pub use data::{NodeData, Properties};
 pub use desired::{DesiredNode, DesiredTree, Mounted, RootScope};
 pub use intent::{Grants, Intent};
-pub use keyed_hash::HashKey;
+pub use keyed_hash::{HashKey, hmac};
 pub use layers::Layers;
 pub use listed::listed;
 pub use live::{LiveNode, LiveTree};

@@ -5,6 +5,7 @@
 use std::fmt;
 use std::sync::LazyLock;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::file_path::{below, leads_outside, spelled};
@@ -42,7 +43,7 @@ pub fn run_time_root(at: &ZnodePath, trims: bool) -> Option<&'static str> {
 }
 
 /// How files become znodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Layout {
     /// Each file is a znode with exactly its bytes, each directory one without data.
@@ -62,7 +63,7 @@ impl Layout {
 }
 
 /// What is between a key and those below it in the names of znodes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Separator {
     /// Each is a znode: `/server/port`.
     #[default]
@@ -84,7 +85,7 @@ impl Separator {
 }
 
 /// A directory or a file of the repository, and the znode that it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Keys", into = "Keys")]
 pub struct Mount {
     pub at: ZnodePath,
@@ -143,7 +144,8 @@ impl Mount {
 }
 
 /// A mount as it is written.
-#[derive(Deserialize, Serialize)]
+#[derive(Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "MountKeys")]
 #[serde(deny_unknown_fields)]
 struct Keys {
     at: String,

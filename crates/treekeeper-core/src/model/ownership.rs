@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::protect::{ANY_DEPTH, Glob, name_matches};
@@ -16,7 +17,7 @@ use super::{Mount, ZnodePath, printable, quoted};
 const OWNERSHIP_GLOBS_MAX: usize = 10_000;
 
 /// How much of a znode is left to the application; where several rules match, the greatest counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Share {
     /// Its name is in a mount's `ignore`: it is never deleted.
@@ -28,7 +29,7 @@ pub enum Share {
 }
 
 /// Where a rule is written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RuleSource {
     Repository,

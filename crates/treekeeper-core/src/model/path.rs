@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::printable::unprintable;
@@ -68,7 +69,8 @@ fn refused_by_servers(character: char) -> bool {
 /// The absolute path of a znode; the root is `/`.
 ///
 /// The order is that of a depth-first walk: a node comes before its descendants, and those before its next sibling.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash, JsonSchema)]
+#[schemars(with = "String")]
 pub struct ZnodePath(Box<str>);
 
 impl ZnodePath {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::order::Hold;
@@ -15,7 +16,7 @@ pub const PAUSES_PATH: &str = "/treekeeper/pauses";
 pub const PAUSES_MAX: usize = 100;
 
 /// A pause with an end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Pause {
     #[serde(flatten)]
     pub hold: Hold,

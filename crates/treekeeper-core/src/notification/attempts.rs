@@ -1,5 +1,6 @@
-//! What becomes of a message that was sent, and when its sink may be tried again.
+//! What becomes of a message that was sent, and when it or its sink may be tried again.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The first pause after a failure; it doubles up to [`PAUSE_MAX`].
@@ -7,6 +8,8 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// The longest pause that a sink can ask for.
 const ASKED_MAX: Duration = Duration::from_secs(3600);
+/// How often one message may be rejected: for about a day.
+const REJECTIONS_MAX: u32 = 400;
 
 /// What an answer means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,60 +17,87 @@ pub enum Answer {
     Taken,
     /// This message will never be taken; others may.
     Refused,
-    /// Nothing will be taken until a person changes the configuration.
+    /// This message may be taken later; others may be taken now.
+    Rejected,
+    /// The sink takes nothing now.
+    Later,
+    /// The sink says that it is gone for good.
     Closed,
-    /// It may be taken later, after this pause if the sink asked for one.
-    Later(Option<Duration>),
-}
-
-impl Answer {
-    /// Returns what the status of an HTTP answer means.
-    ///
-    /// A forge also refuses a single status: one that it has already, or of a commit that it doesn't have.
-    pub fn of_status(status: u16, is_forge: bool, retry_after: Option<Duration>) -> Answer {
-        match status {
-            200..=299 => Answer::Taken,
-            400 | 409 | 422 if is_forge => Answer::Refused,
-            408 | 425 | 429 => Answer::Later(retry_after),
-            // What is redirected would go to somebody whom nobody has configured.
-            300..=499 => Answer::Closed,
-            _ => Answer::Later(retry_after),
-        }
-    }
 }
 
 /// How a sink has answered lately. Times are since the process started.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Attempts {
-    /// How many in a row were in vain.
-    vain: u32,
-    again_at: Duration,
+    sink: Backoff,
+    /// Of the messages that were rejected, by their ids.
+    messages: BTreeMap<String, Backoff>,
     is_closed: bool,
 }
 
+#[derive(Clone, Copy, Debug, Default)]
+struct Backoff {
+    /// How many attempts in a row have failed.
+    failures: u32,
+    again_at: Duration,
+}
+
+impl Backoff {
+    fn failed(&mut self, now: Duration, chance: f64) {
+        let longest = PAUSE_MIN
+            .saturating_mul(1 << self.failures.min(16))
+            .min(PAUSE_MAX);
+        self.failures = self.failures.saturating_add(1);
+        self.again_at = now + longest.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
+    }
+}
+
 impl Attempts {
-    /// Returns when the next message may be sent; `None` if the sink is closed.
-    pub fn again_at(&self) -> Option<Duration> {
-        (!self.is_closed).then_some(self.again_at)
+    /// Returns whether the sink still gets messages.
+    pub fn is_open(&self) -> bool {
+        !self.is_closed
     }
 
-    /// Returns whether the last attempt was the first in vain: the one that a person should hear of.
-    pub fn has_begun_to_fail(&self) -> bool {
-        self.vain == 1
+    /// Returns when a message may be sent.
+    pub fn due_at(&self, id: &str) -> Duration {
+        let own = self.messages.get(id).map_or(Duration::ZERO, |own| own.again_at);
+        own.max(self.sink.again_at)
     }
 
-    /// Notes an answer; `chance`, from 0 to 1, spreads the attempts of several replicas.
-    pub fn answered(&mut self, answer: Answer, now: Duration, chance: f64) {
+    /// Returns whether the last attempt was the first failure of the sink or the message: only that one is logged.
+    pub fn has_begun_to_fail(&self, id: &str) -> bool {
+        let own = self.messages.get(id).filter(|_| self.sink.failures == 0);
+        own.unwrap_or(&self.sink).failures == 1
+    }
+
+    /// Forgets the messages that no longer wait.
+    pub fn retain(&mut self, is_waiting: impl Fn(&str) -> bool) {
+        self.messages.retain(|id, _| is_waiting(id));
+    }
+
+    /// Notes the answer to a message and the pause that the sink has `asked` for; returns the answer, which is a refusal
+    /// after too many rejections. `chance`, from 0 to 1, spreads the attempts of several replicas.
+    pub fn answered(
+        &mut self,
+        id: &str,
+        (mut answer, asked): (Answer, Duration),
+        now: Duration,
+        chance: f64,
+    ) -> Answer {
         match answer {
-            Answer::Taken | Answer::Refused => self.vain = 0,
+            Answer::Taken | Answer::Refused => self.sink.failures = 0,
             Answer::Closed => self.is_closed = true,
-            Answer::Later(asked) => {
-                let longest = PAUSE_MIN.saturating_mul(1 << self.vain.min(16)).min(PAUSE_MAX);
-                let own = longest.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
-                self.vain = self.vain.saturating_add(1);
-                self.again_at = now + own.max(asked.unwrap_or_default().min(ASKED_MAX));
+            Answer::Later => self.sink.failed(now, chance),
+            Answer::Rejected => {
+                self.sink.failures = 0;
+                let own = self.messages.entry(id.to_owned()).or_default();
+                own.failed(now, chance);
+                if own.failures >= REJECTIONS_MAX {
+                    answer = Answer::Refused;
+                }
             }
         }
+        self.sink.again_at = self.sink.again_at.max(now + asked.min(ASKED_MAX));
+        answer
     }
 }
 
@@ -75,48 +105,56 @@ impl Attempts {
 mod tests {
     use super::*;
 
+    const NOW: Duration = Duration::ZERO;
+
     #[test]
     fn a_sink_that_fails_is_tried_ever_more_slowly_and_for_ever() {
-        let (mut attempts, mut now, mut pauses) = (Attempts::default(), Duration::ZERO, Vec::new());
-        for _ in 0..40 {
-            attempts.answered(Answer::Later(None), now, 1.0);
-            let again = attempts.again_at().unwrap();
+        let (mut attempts, mut now, mut pauses) = (Attempts::default(), NOW, Vec::new());
+        for _ in 0..2 * REJECTIONS_MAX {
+            assert_eq!(
+                attempts.answered("a", (Answer::Later, NOW), now, 1.0),
+                Answer::Later
+            );
+            let again = attempts.due_at("b");
             pauses.push((again - now).as_secs());
             now = again;
         }
         assert_eq!(pauses[..4], [1, 2, 4, 8]);
         assert!(pauses[9..].iter().all(|pause| *pause == 300));
-        assert!(!attempts.has_begun_to_fail());
-        attempts.answered(Answer::Taken, now, 0.0);
-        attempts.answered(Answer::Later(None), now, 0.0);
-        assert!(attempts.has_begun_to_fail());
-        assert_eq!(attempts.again_at(), Some(now + PAUSE_MIN / 2));
+        assert!(!attempts.has_begun_to_fail("a"));
+        attempts.answered("a", (Answer::Taken, NOW), now, 0.0);
+        attempts.answered("b", (Answer::Later, NOW), now, 0.0);
+        assert!(attempts.has_begun_to_fail("b"));
+        assert_eq!(attempts.due_at("b"), now + PAUSE_MIN / 2);
     }
 
     #[test]
     fn a_sink_can_ask_for_a_pause_of_an_hour_at_most() {
-        let asked = |seconds| {
+        let asked = |answer, seconds| {
             let mut attempts = Attempts::default();
-            let answer = Answer::of_status(429, false, Some(Duration::from_secs(seconds)));
-            attempts.answered(answer, Duration::ZERO, 1.0);
-            attempts.again_at().unwrap().as_secs()
+            attempts.answered("a", (answer, Duration::from_secs(seconds)), NOW, 1.0);
+            attempts.due_at("b").as_secs()
         };
-        assert_eq!((asked(0), asked(60), asked(1_000_000)), (1, 60, 3600));
+        assert_eq!(
+            [0, 60, 1_000_000].map(|seconds| asked(Answer::Later, seconds)),
+            [1, 60, 3600]
+        );
+        assert_eq!(asked(Answer::Taken, 60), 60);
     }
 
     #[test]
-    fn only_a_person_opens_a_sink_that_refuses_everything() {
+    fn a_rejected_message_holds_up_no_other_and_is_dropped_in_the_end() {
         let mut attempts = Attempts::default();
-        attempts.answered(Answer::of_status(404, true, None), Duration::ZERO, 0.0);
-        assert_eq!(attempts.again_at(), None);
-        for (status, is_forge, answer) in [
-            (204, false, Answer::Taken),
-            (302, false, Answer::Closed),
-            (400, false, Answer::Closed),
-            (400, true, Answer::Refused),
-            (500, true, Answer::Later(None)),
-        ] {
-            assert_eq!(Answer::of_status(status, is_forge, None), answer, "{status}");
+        for _ in 1..REJECTIONS_MAX {
+            assert_eq!(
+                attempts.answered("a", (Answer::Rejected, NOW), NOW, 1.0),
+                Answer::Rejected
+            );
         }
+        assert_eq!((attempts.due_at("a"), attempts.due_at("b")), (PAUSE_MAX, NOW));
+        assert_eq!(
+            attempts.answered("a", (Answer::Rejected, NOW), NOW, 1.0),
+            Answer::Refused
+        );
     }
 }

@@ -10,6 +10,7 @@ mod outbox;
 mod status;
 mod text;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use attempts::{Answer, Attempts};
@@ -19,7 +20,7 @@ pub use status::{CommitStatus, Progress, Until};
 pub use text::{Notification, chat_text};
 
 /// Something that people can be notified of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Event {
     /// Another commit is deployed.

@@ -34,7 +34,7 @@ pub enum Interest {
 /// A message for one sink.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// The number of the observation and the event: the same whenever the message is sent again.
+    /// The number of the observation, the event and a random part: the same whenever the message is sent again.
     pub id: String,
     /// The name of the sink.
     pub to: String,
@@ -86,8 +86,14 @@ impl Outbox {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    /// Compares a published state with what was said, and adds messages for what is new.
-    pub fn observe(&mut self, report: &DaemonReport, now: Timestamp, sinks: &[Sink]) -> Observed {
+    /// Compares a published state with what was said, and adds messages for what is new; `nonce` is a random text that
+    /// makes their ids unique among all clusters.
+    pub fn observe(
+        &mut self,
+        report: &DaemonReport,
+        (now, nonce): (Timestamp, &str),
+        sinks: &[Sink],
+    ) -> Observed {
         let before = (self.said.clone(), self.status.clone());
         let news = self.said.news(report, now);
         let until = sinks.iter().find_map(|sink| match sink.interest {
@@ -104,7 +110,8 @@ impl Outbox {
             match &sink.interest {
                 Interest::Events(events) => {
                     for news in news.iter().filter(|news| events.contains(&news.event)) {
-                        self.add(&sink.name, news.event.as_str(), &at, Content::News(news.clone()));
+                        let event = format!("{}-{nonce}", news.event.as_str());
+                        self.add(&sink.name, &event, &at, Content::News(news.clone()));
                     }
                 }
                 Interest::Commits(_) => {
@@ -138,9 +145,9 @@ impl Outbox {
         self.add(to, &event, at, Content::Status(status.clone()));
     }
 
-    /// Returns the oldest message for a sink.
-    pub fn next(&self, sink: &str) -> Option<&Message> {
-        self.messages.iter().find(|message| message.to == sink)
+    /// Returns the messages for a sink, the oldest first.
+    pub fn waiting(&self, sink: &str) -> impl Iterator<Item = &Message> {
+        self.messages.iter().filter(move |message| message.to == sink)
     }
 
     /// Forgets a message that was answered; returns whether it was there.

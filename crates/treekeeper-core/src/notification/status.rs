@@ -1,5 +1,6 @@
 //! What a forge shows beside a commit: how far it has come here.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::news::short;
@@ -23,7 +24,7 @@ pub enum Progress {
 }
 
 /// When a commit is a success.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Until {
     /// When all hosts have it.
@@ -40,6 +41,9 @@ pub struct CommitStatus {
     pub progress: Progress,
     /// Safe to print.
     pub text: String,
+    /// Whether the tree has the commit already.
+    #[serde(default)]
+    pub is_deployed: bool,
 }
 
 /// Returns the new statuses, given the `last` one, which is replaced.
@@ -51,7 +55,10 @@ pub(super) fn statuses(
     // A success is the last word: what becomes of hosts later says nothing of the commit.
     let is_known = |status: &CommitStatus| {
         let same = last.as_ref().filter(|last| last.commit == status.commit);
-        same.is_some_and(|last| last.progress == Progress::Success || last == status)
+        same.is_some_and(|last| {
+            last.progress == Progress::Success
+                || (last.progress, &last.text) == (status.progress, &status.text)
+        })
     };
     let Some(status) = status(report, until).filter(|status| !is_known(status)) else {
         return Vec::new();
@@ -92,5 +99,6 @@ fn status(report: &DaemonReport, until: Until) -> Option<CommitStatus> {
         commit,
         progress,
         text: shown(text, TEXT_MAX),
+        is_deployed,
     })
 }

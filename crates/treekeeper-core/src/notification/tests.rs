@@ -59,13 +59,13 @@ fn forge(until: Until) -> Sink {
 
 /// Shows a state to an outbox, takes the messages for this sink out of it, and returns them as lines.
 fn said(outbox: &mut Outbox, sink: &Sink, report: &DaemonReport) -> String {
-    outbox.observe(report, now(), std::slice::from_ref(sink));
+    outbox.observe(report, (now(), "x"), std::slice::from_ref(sink));
     // Whoever leads next reads the same.
     *outbox = Outbox::read(&outbox.data());
     let mut lines = Vec::new();
-    while let Some(message) = outbox.next(&sink.name).cloned() {
+    for message in outbox.waiting(&sink.name).cloned().collect::<Vec<_>>() {
         lines.push(match &message.content {
-            Content::News(news) => format!("{}: {}", message.id, news.text),
+            Content::News(news) => format!("{}: {}", message.id.trim_end_matches("-x"), news.text),
             Content::Status(status) => {
                 format!("{:.4} {:?}: {}", status.commit, status.progress, status.text)
             }
@@ -189,12 +189,12 @@ fn only_the_newest_status_of_a_commit_waits() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
     let mut state = report(NEW);
     state.hosts = vec![host("a", true, None)];
-    outbox.observe(&state, now(), std::slice::from_ref(&sink));
+    outbox.observe(&state, (now(), "x"), std::slice::from_ref(&sink));
     state.hosts = vec![host("a", false, None)];
-    outbox.observe(&state, now(), std::slice::from_ref(&sink));
-    let id = outbox.next("forge").unwrap().id.clone();
+    outbox.observe(&state, (now(), "x"), std::slice::from_ref(&sink));
+    let id = outbox.waiting("forge").next().unwrap().id.clone();
     assert!(outbox.answered("forge", &id));
-    assert_eq!(outbox.next("forge"), None);
+    assert_eq!(outbox.waiting("forge").next(), None);
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn the_oldest_messages_go_when_too_many_wait() {
     let mut dropped = 0;
     for number in 0..200 {
         let state = report(if number % 2 == 0 { OLD } else { NEW });
-        match outbox.observe(&state, now(), &sinks) {
+        match outbox.observe(&state, (now(), "x"), &sinks) {
             Observed::News { dropped: more } => dropped += more,
             Observed::Nothing => panic!("another commit is news"),
         }
@@ -211,6 +211,6 @@ fn the_oldest_messages_go_when_too_many_wait() {
     // Statuses replace each other: two of them wait.
     assert_eq!(dropped, 2);
     assert_eq!(outbox.keep_only(&["forge"]), 198);
-    assert!(outbox.next("people").is_none() && outbox.next("forge").is_some());
+    assert!(outbox.waiting("people").next().is_none() && outbox.waiting("forge").next().is_some());
     assert_eq!(Outbox::read(b"noise"), Outbox::default());
 }

@@ -1,14 +1,16 @@
 //! What a message looks like to programs and in a chat.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Event, Message, News};
 use crate::report::reply::SCHEMA;
 
 /// A notification for programs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Notification<'a> {
-    /// [`SCHEMA`].
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
     pub schema: u32,
     /// The same if the notification is sent again.
     pub id: &'a str,

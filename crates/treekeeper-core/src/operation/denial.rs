@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
 use super::Failure;
@@ -25,7 +26,8 @@ pub enum Right {
 }
 
 /// A right that an ACL denies us.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "String")]
 pub struct Denial {
     pub right: Right,
     /// The znode whose ACL denies it.

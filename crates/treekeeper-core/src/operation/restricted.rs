@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{listed, printable};
@@ -10,7 +11,7 @@ use crate::model::{listed, printable};
 const READERS_SHOWN_MAX: usize = 3;
 
 /// Znodes that get an ACL that is not open to everybody.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Restricted {
     /// Its entries, as `digest:keeper:cdrwa`; safe to print, and without the hashes of passwords.
     pub acl: Vec<String>,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
 use crate::model::acl::Acl;
@@ -41,7 +42,8 @@ pub struct Store {
 }
 
 /// Why znodes are overwritten without a backup.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, JsonSchema)]
+#[schemars(with = "String")]
 pub enum Unsaved {
     #[error("backups are off ([backup] bytes_max = 0)")]
     Off,
@@ -69,7 +71,7 @@ impl Serialize for Unsaved {
 }
 
 /// What becomes of the znodes that an operation overwrites and git cannot give back.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Backup {
     /// Its number in the history, once it is written.
     pub number: Option<u64>,

@@ -1,11 +1,12 @@
 //! What a daemon did and heard, one line each.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::printable;
 
 /// What an activity is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ActivityKind {
     /// A commit was deployed.
@@ -49,7 +50,7 @@ impl ActivityKind {
 }
 
 /// Something that a daemon did or heard; all of it is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Activity {
     /// Grows from one to the next, also over a restart of the daemon.
     pub id: u64,
@@ -67,7 +68,7 @@ pub struct Activity {
 }
 
 /// The last activities, for programs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ActivityReport {
     /// Newest last.
     pub activities: Vec<Activity>,

@@ -1,5 +1,6 @@
 //! The audit log: who asked for which action, when and why, and how it ended.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::conclusion::{ActionState, Conclusion};
@@ -18,7 +19,7 @@ const TEXT_MAX: usize = 1_000;
 const MESSAGES_BYTES_MAX: usize = 8_000;
 
 /// One action. Its texts are masked; those read from ZooKeeper are not safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
     pub id: String,
     /// When it was requested; RFC 3339.
@@ -44,7 +45,7 @@ pub struct AuditEntry {
 }
 
 /// A line that a command prints.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Message {
     /// `error`, `refused`, `warning`, `hint` or `note`.
     pub kind: String,
@@ -53,7 +54,7 @@ pub struct Message {
 }
 
 /// The audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditReport {
     /// Newest first, without their messages.
     pub entries: Vec<AuditEntry>,
@@ -62,7 +63,7 @@ pub struct AuditReport {
 }
 
 /// One action, for programs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ActionReport<'a> {
     /// Its id.
     pub order: &'a str,
@@ -70,7 +71,7 @@ pub struct ActionReport<'a> {
 }
 
 /// One action and its messages, as a command prints them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ActionReply<'a> {
     #[serde(flatten)]
     action: ActionReport<'a>,

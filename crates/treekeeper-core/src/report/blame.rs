@@ -1,11 +1,12 @@
 //! Where a znode or a property comes from: line, commit, deployment, and whether the live tree agrees.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{OwnershipRule, Revision, RuleSource, Share, printable};
 
 /// What was found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum BlameReport {
     Defined(Box<DefinedReport>),
@@ -16,7 +17,7 @@ pub enum BlameReport {
 }
 
 /// A line of a tree file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PlaceReport {
     pub file: String,
     /// From 1.
@@ -25,7 +26,7 @@ pub struct PlaceReport {
 }
 
 /// The kind of file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LayerWord {
     Base,
@@ -33,7 +34,7 @@ pub enum LayerWord {
 }
 
 /// The last change of a line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ChangeReport {
     pub commit: String,
     pub author: String,
@@ -45,7 +46,7 @@ pub struct ChangeReport {
 }
 
 /// The deployment that introduced the line; all of it is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DeployedReport {
     pub commit: String,
     pub by: String,
@@ -53,7 +54,7 @@ pub struct DeployedReport {
 }
 
 /// Why a znode belongs to an application.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct OwnerReport {
     pub rule: Share,
     pub glob: String,
@@ -81,7 +82,7 @@ impl OwnerReport {
 }
 
 /// How the live tree compares.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LiveWord {
     Same,
@@ -90,7 +91,7 @@ pub enum LiveWord {
 }
 
 /// A property of the znode.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PropertyReport {
     pub key: String,
     pub place: PlaceReport,
@@ -103,7 +104,8 @@ pub struct PropertyReport {
 }
 
 /// Where a znode or one of its properties is written, and what became of it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(inline)]
 pub struct DefinedReport {
     pub path: String,
     /// The property, if one was asked for.
@@ -111,6 +113,7 @@ pub struct DefinedReport {
     /// The commit whose files were read.
     pub commit: String,
     /// Deprecated: the name that 0.1.0 had for `commit`.
+    #[schemars(extend("deprecated" = true))]
     pub revision: String,
     /// Always true.
     pub defined: bool,
@@ -136,12 +139,14 @@ pub struct DefinedReport {
 }
 
 /// Why no file has a znode.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(inline)]
 pub struct UndefinedZnode {
     pub path: String,
     /// The commit whose files were read.
     pub commit: String,
     /// Deprecated: the name that 0.1.0 had for `commit`.
+    #[schemars(extend("deprecated" = true))]
     pub revision: String,
     /// Always false.
     pub defined: bool,
@@ -155,7 +160,7 @@ pub struct UndefinedZnode {
 }
 
 /// Why no file has something that is live.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum UndefinedWord {
     Ephemeral,
@@ -173,13 +178,15 @@ pub enum UndefinedWord {
 }
 
 /// No file sets a property that is live.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(inline)]
 pub struct UndefinedProperty {
     pub path: String,
     pub key: String,
     /// The commit whose files were read.
     pub commit: String,
     /// Deprecated: the name that 0.1.0 had for `commit`.
+    #[schemars(extend("deprecated" = true))]
     pub revision: String,
     /// Always false.
     pub defined: bool,

@@ -1,5 +1,6 @@
 //! What `capture` wrote into a working copy, and what it left: for programs, and as lines for people.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -8,10 +9,11 @@ use crate::capture::{Capture, Drifted};
 use crate::model::{file_path, printable};
 
 /// The result of a capture; files are named from the top of the clone on.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct CaptureReport {
     /// The deployed commit that the live tree was compared with.
     pub revision: String,
+    /// Whether no file was written.
     pub dry_run: bool,
     pub captured: Vec<CapturedZnode>,
     pub skipped: Vec<SkippedZnode>,
@@ -19,7 +21,7 @@ pub struct CaptureReport {
 }
 
 /// A znode whose drift the working copy has now.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct CapturedZnode {
     pub path: String,
     /// What others did: `created`, `changed` or `deleted`.
@@ -29,7 +31,7 @@ pub struct CapturedZnode {
 }
 
 /// A znode whose drift is not captured.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct SkippedZnode {
     pub path: String,
     pub drift: &'static str,
@@ -39,8 +41,9 @@ pub struct SkippedZnode {
 }
 
 /// A file that was written or deleted.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct EditedFile {
+    /// Relative to the top of the clone.
     pub file: String,
     pub deleted: bool,
     /// Whether it holds something that plans mask.

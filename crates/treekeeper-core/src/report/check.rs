@@ -1,5 +1,6 @@
 //! The result of a server check.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -8,7 +9,7 @@ use super::remedies::{Command, sentence};
 use crate::operation::{CheckOutcome, Denial, Refusal};
 
 /// The result of a server check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ServerCheck {
     /// Whether the server would accept the plan.
     pub accepted: bool,
@@ -23,7 +24,7 @@ pub struct ServerCheck {
 }
 
 /// What the server would refuse.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct CheckRefusal {
     /// `creating`, `setting`, `deleting` or `checking`.
     pub action: &'static str,

@@ -1,5 +1,6 @@
 //! How an action ended: the exit code and the messages that the local command has for it.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::exit::Exit;
@@ -8,7 +9,7 @@ use crate::intervention::Ending;
 use crate::operation::{Outcome, Receipt};
 
 /// How far an action is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ActionState {
     /// It waits for the leader, or the leader is running it.

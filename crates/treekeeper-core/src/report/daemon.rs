@@ -1,5 +1,6 @@
 //! What the daemon publishes: one word for the state of the cluster, and what it is based on.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::counted;
@@ -16,7 +17,7 @@ use crate::model::order::Hold;
 use crate::model::pauses::Pause;
 
 /// The state of a cluster: the first of these that holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Condition {
     /// ALL STOP is set.
@@ -81,9 +82,10 @@ impl Condition {
 }
 
 /// A published state: everything in it comes from one reading of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DaemonReport {
-    /// [`SCHEMA`].
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
     pub schema: u32,
     pub state: Condition,
     /// One sentence.
@@ -144,7 +146,7 @@ pub struct DaemonReport {
 }
 
 /// When facts were last observed; RFC 3339.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Observed {
     /// The deployed commit, the version, hosts, holds and the leader.
@@ -237,7 +239,11 @@ fn condition(known: &Known) -> Condition {
         Condition::Pending => cluster.is_some_and(|cluster| target.is_some() && target != cluster.commit),
         Condition::Drifted => cluster.is_some_and(|cluster| cluster.drift.is_found()),
         Condition::Unknown => cluster.is_some_and(|cluster| {
-            cluster.health() == Health::Broken || matches!(cluster.drift, Drift::Unknown(NoDrift::Failed(_)))
+            cluster.health() == Health::Broken
+                || matches!(
+                    cluster.drift,
+                    Drift::Unknown(NoDrift::Failed(_) | NoDrift::Unplannable)
+                )
         }),
         Condition::Converging => cluster.is_some_and(|cluster| cluster.hosts.iter().any(|host| host.behind)),
         Condition::Standby => {
@@ -268,7 +274,9 @@ fn problems(known: &Known) -> Vec<String> {
         .cluster
         .as_ref()
         .and_then(|(cluster, _)| match &cluster.drift {
-            Drift::Unknown(NoDrift::Failed(why)) => Some(format!("the tree cannot be compared: {why}")),
+            Drift::Unknown(why @ (NoDrift::Failed(_) | NoDrift::Unplannable)) => {
+                Some(format!("the tree cannot be compared: {why}"))
+            }
             _ => None,
         });
     [git, heal, compared].into_iter().flatten().collect()

@@ -1,5 +1,6 @@
 //! What is wrong with tree files: for programs, and as lines for people.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -11,7 +12,7 @@ use crate::treefile::Diagnostic;
 pub const NOTHING_WRITTEN: &str = "; nothing was written";
 
 /// One diagnostic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DiagnosticReport {
     pub code: Code,
     pub file: String,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
 use crate::model::Revision;
@@ -10,7 +11,8 @@ use crate::operation::{Outcome, Receipt};
 use crate::plan::Counts;
 
 /// How far the live tree is from the deployed commit.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "Option<DriftCounts>")]
 pub enum Drift {
     /// The number of znodes that differ.
     Known(Counts),
@@ -48,7 +50,7 @@ impl fmt::Display for NoDrift {
 }
 
 /// The counts of a drift, as programs read them.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct DriftCounts {
     changed: usize,
     missing: usize,

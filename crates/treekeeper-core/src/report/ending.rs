@@ -1,5 +1,6 @@
 //! How an operation ended: one word, the reasons, their codes, and the same as lines for people.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::blockers::{Reason, reasons, reasons_with_hosts_counted, remedies};
@@ -21,9 +22,10 @@ use crate::reconciler;
 const STALE_LISTED_MAX: usize = 100;
 
 /// How an operation ended, and why; for a plan, what would refuse it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Ending {
-    /// [`SCHEMA`].
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
     pub schema: u32,
     pub outcome: OutcomeWord,
     /// Why, one sentence each.
@@ -47,6 +49,7 @@ pub struct Ending {
     /// The commit, once it was resolved.
     pub commit: Option<String>,
     /// Deprecated: the name that 0.1.0 had for `commit`.
+    #[schemars(extend("deprecated" = true))]
     pub revision: Option<String>,
     /// The deployed commit, if `/hosts` stays at it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +72,7 @@ pub struct Ending {
 }
 
 /// One thing that has changed since a plan was saved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct StaleItemReport {
     pub path: String,
     /// What the plan is based on.

@@ -1,13 +1,14 @@
 //! What was found in tree files without a server: by checking all of them, and by putting them into canonical
 //! form.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
 use super::diagnostics::DiagnosticReport;
 
 /// What a check of files has found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ValidationReport {
     /// The number of tree files.
     pub files: usize,
@@ -59,7 +60,7 @@ impl ValidationReport {
 }
 
 /// The form of a file, or what was done to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileForm {
     Canonical,
@@ -72,14 +73,14 @@ pub enum FileForm {
 }
 
 /// A file and its form.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FileReport {
     pub file: String,
     pub state: FileForm,
 }
 
 /// What was found about the form of files.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FormatReport {
     pub files: Vec<FileReport>,
     /// The diagnostics of invalid files.

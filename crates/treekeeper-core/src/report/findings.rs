@@ -1,11 +1,12 @@
 //! The findings about everything that a sync needs, one line each, with the fix.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
 
 /// The health of one thing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
     Ok,
@@ -27,7 +28,7 @@ impl Level {
 }
 
 /// The result of one check; all of it is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Finding {
     /// What was checked.
     pub subject: &'static str,
@@ -67,7 +68,7 @@ impl Finding {
 }
 
 /// Everything that was checked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FindingsReport {
     /// Whether nothing fails.
     pub well: bool,

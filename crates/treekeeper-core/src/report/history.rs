@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -9,7 +10,7 @@ use crate::model::history::{Entry, Kind, Recorded};
 use crate::model::{listed, printable};
 
 /// The deployments in the history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HistoryReport {
     /// Newest first.
     pub deployments: Vec<Deployment>,
@@ -19,7 +20,7 @@ pub struct HistoryReport {
 }
 
 /// One entry of the history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Deployment {
     Known(KnownDeployment),
@@ -31,7 +32,7 @@ pub enum Deployment {
 }
 
 /// What was deployed, when and by whom.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct KnownDeployment {
     pub number: u64,
     pub commit: String,
@@ -61,7 +62,7 @@ pub struct KnownDeployment {
 }
 
 /// A znode in a backup; never its content.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SavedZnode {
     pub path: String,
     pub bytes: usize,
@@ -73,7 +74,7 @@ pub struct SavedZnode {
 pub type Commits = BTreeMap<String, CommitReport>;
 
 /// What git knows of a commit; all of it is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct CommitReport {
     /// `NAME <ADDRESS>`.
     pub author: String,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -14,7 +15,7 @@ use crate::model::{ClusterVersion, listed, printable, utc};
 const NAMED_MAX: usize = 5;
 
 /// The hosts of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HostsReport {
     /// What hosts should run, if that can be read.
     pub version: Option<String>,
@@ -25,7 +26,7 @@ pub struct HostsReport {
 }
 
 /// A host that is there, or that was.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HostRow {
     pub name: String,
     pub role: Option<String>,
@@ -48,7 +49,7 @@ pub struct HostRow {
 }
 
 /// How a host is: the first of these that holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum HostState {
     /// It is remembered, and not there.
@@ -65,7 +66,7 @@ pub enum HostState {
 }
 
 /// A host that is not there.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct MissingReport {
     pub name: String,
     /// Since when, as the end of a sentence.
@@ -73,7 +74,7 @@ pub struct MissingReport {
 }
 
 /// How far a version is whose canaries deploy it first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct RolloutReport {
     pub canaries: Vec<String>,
     /// Those that don't run the version yet, and are not drained.

@@ -1,5 +1,6 @@
 //! What is printed after an operator's stop, resume, pause or unpin.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
@@ -21,7 +22,7 @@ const PAUSED: &str =
     "Paused: the version is False, hosts hold; the next sync, or `treekeeper resume`, ends it.";
 
 /// An intervention, for programs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct InterventionReport {
     /// What `/hosts` says now, if the intervention has set it.
     pub version: Option<String>,

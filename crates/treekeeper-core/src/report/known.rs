@@ -1,5 +1,6 @@
 //! What a daemon has observed, each fact with its time: the input of its status.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ending::Ending;
@@ -57,7 +58,7 @@ pub struct Newest {
 }
 
 /// Work that takes long.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Busy {
     pub work: String,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::age::age;
@@ -14,9 +15,10 @@ use crate::model::{printable, utc};
 pub type Addresses = BTreeMap<i64, String>;
 
 /// A candidate of the lock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(transform = with_queue_fields)]
 pub struct CandidateReport {
-    /// `zktools` or `kazoo`.
+    #[schemars(extend("enum" = ["zktools", "kazoo"]))]
     pub lock: &'static str,
     pub node: String,
     /// The first bytes of its data, safe to print.
@@ -32,8 +34,18 @@ pub struct CandidateReport {
     pub unread: bool,
 }
 
+/// One published schema describes every candidate, so it has the fields of [`QueuedCandidate`] as optional ones.
+fn with_queue_fields(schema: &mut schemars::Schema) {
+    if let Some(properties) = schema.get_mut("properties") {
+        properties["role"] =
+            serde_json::json!({"description": "Only in `lock show`.", "enum": ["holds", "waits"]});
+        properties["address"] =
+            serde_json::json!({"description": "Only in `lock show`.", "type": ["string", "null"]});
+    }
+}
+
 /// Whether a candidate has the lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     /// It is first in its queue.
@@ -43,7 +55,7 @@ pub enum Role {
 }
 
 /// A candidate with what only its server and its queue show.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct QueuedCandidate {
     #[serde(flatten)]
     pub candidate: CandidateReport,
@@ -53,7 +65,7 @@ pub struct QueuedCandidate {
 }
 
 /// Both queues.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LockReport {
     /// The lock that this configuration takes.
     pub lock: LockStyle,
@@ -64,11 +76,12 @@ pub struct LockReport {
     /// The candidates of the lock that this configuration does not take.
     pub others: Vec<QueuedCandidate>,
     /// Deprecated: the candidates of both locks, as 0.1.0 listed them.
+    #[schemars(extend("deprecated" = true))]
     pub contenders: Vec<QueuedCandidate>,
 }
 
 /// The removal of one candidate.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct BreakReport {
     pub removed: CandidateReport,
     /// Who holds its lock now.
@@ -76,6 +89,7 @@ pub struct BreakReport {
     /// Who waits for it.
     pub waiters: Vec<CandidateReport>,
     /// Deprecated: the remaining candidates of both locks, as 0.1.0 listed them.
+    #[schemars(extend("deprecated" = true))]
     pub contenders: Vec<CandidateReport>,
     /// Its role before the removal.
     #[serde(skip)]

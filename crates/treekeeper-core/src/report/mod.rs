@@ -36,6 +36,7 @@ pub mod remedies;
 pub mod reply;
 pub mod sarif;
 pub mod saved_plan;
+pub mod shapes;
 pub mod snapshot;
 pub mod status;
 pub mod steps;

@@ -1,5 +1,6 @@
 //! The meaning of a code or an exit code: pages of the catalogue for people, and the same for programs.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::code::Code;
@@ -9,7 +10,7 @@ use crate::explain::{Entry, ExitMeaning, Sample};
 const WIDTH: usize = 80;
 
 /// An entry of the catalogue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct EntryReport {
     pub code: Code,
     pub name: &'static str,
@@ -22,7 +23,7 @@ pub struct EntryReport {
 }
 
 /// Part of a tree file or of a terminal session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SampleReport {
     /// What it shows.
     pub kind: String,
@@ -32,13 +33,13 @@ pub struct SampleReport {
 }
 
 /// The complete catalogue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Catalogue {
     pub entries: Vec<EntryReport>,
 }
 
 /// What an exit code means.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ExitPage {
     pub exit: u8,
     pub meaning: &'static str,

@@ -1,5 +1,6 @@
 //! The ways out of an incident: what follows a failed deploy, and the command that lifts each hold.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::cluster::{ClusterReading, FailedDeploy};
@@ -11,7 +12,7 @@ use crate::model::{ClusterVersion, listed, printable, shell_word, short_version}
 const NAMED_MAX: usize = 5;
 
 /// A commit whose deploy has failed on hosts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct FailedDeployReport {
     pub commit: String,
@@ -21,7 +22,7 @@ pub struct FailedDeployReport {
 }
 
 /// A command that replaces a failed commit.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NextStep {
     /// `sync` or `rollback`.
@@ -33,7 +34,7 @@ pub struct NextStep {
 }
 
 /// Something that holds the cluster or its daemons until it is lifted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HoldReport {
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.

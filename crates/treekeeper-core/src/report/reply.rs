@@ -2,6 +2,7 @@
 //!
 //! docs/schema has the schema of every command's object.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::line::Line;
@@ -11,7 +12,7 @@ use crate::code::Code;
 pub const SCHEMA: u32 = 2;
 
 /// The word for how a command ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OutcomeWord {
     /// It has read or printed what it was asked for.
@@ -38,9 +39,10 @@ pub enum OutcomeWord {
 }
 
 /// What a command prints for a program.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Reply<T> {
-    /// [`SCHEMA`].
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
     pub schema: u32,
     pub outcome: OutcomeWord,
     /// What `explain` knows the reasons by, each once, sorted.
@@ -79,11 +81,11 @@ impl<T: Serialize> Reply<T> {
 }
 
 /// No more than every reply has.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Nothing {}
 
 /// The messages that people read on standard error, by kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Messages {
     /// Why it was not done.
     pub reasons: Vec<String>,

@@ -1,13 +1,14 @@
 //! Which snapshot a plan was made over.
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::printable;
 use crate::snapshot::Snapshot;
 
 /// A snapshot, as reported with a plan.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SnapshotReport {
     /// RFC 3339; safe to print.
     pub taken: String,

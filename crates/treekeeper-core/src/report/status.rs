@@ -5,6 +5,7 @@ mod sentence;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use self::sentence::{is_behind, sentence};
@@ -23,7 +24,7 @@ use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::Counts;
 
 /// The state of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct StatusReport {
     /// One sentence.
     pub status: String,
@@ -63,6 +64,7 @@ pub struct StatusReport {
     /// Who waits for it.
     pub waiters: Vec<CandidateReport>,
     /// Deprecated: the holder and the waiters in one list, as 0.1.0 had them.
+    #[schemars(extend("deprecated" = true))]
     pub lock: Vec<CandidateReport>,
     /// The znodes that may not be read, and that the rest leaves out.
     pub denied: Vec<String>,
@@ -72,7 +74,7 @@ pub struct StatusReport {
 }
 
 /// How far the branch is ahead of the deployed commit.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct AheadReport {
     pub commits: usize,
     /// The newest commit of the branch.
@@ -82,7 +84,7 @@ pub struct AheadReport {
 }
 
 /// Who stopped a cluster, when and why.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct StopReport {
     pub by: String,
     /// RFC 3339.
@@ -91,7 +93,7 @@ pub struct StopReport {
 }
 
 /// A host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HostReport {
     /// The name of its node.
     pub name: String,

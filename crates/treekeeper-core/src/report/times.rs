@@ -1,13 +1,14 @@
 //! When a commit came how far: seen, deployed, on every host.
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::status::StatusReport;
 use crate::model::{printable, utc};
 
 /// When a commit came how far, as far as that is known; RFC 3339.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Times {
     /// When the newest commit was first seen.
     pub seen: Option<String>,

@@ -1,9 +1,10 @@
 //! One znode, and one level of the live tree: what a person sees who goes through it step by step.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// A znode, beside its properties.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ZnodeReport {
     pub path: String,
     /// The length of its data.
@@ -30,7 +31,7 @@ pub struct ZnodeReport {
 }
 
 /// Some children of a znode.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LevelReport {
     pub path: String,
     /// How many it has.
@@ -42,7 +43,7 @@ pub struct LevelReport {
 }
 
 /// A child of a znode.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ChildReport {
     pub name: String,
     /// How many children it has itself.
@@ -58,7 +59,7 @@ pub struct ChildReport {
 }
 
 /// The managed znodes whose path or properties have a text in them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SearchReport {
     pub text: String,
     /// How many znodes were searched.
@@ -70,7 +71,7 @@ pub struct SearchReport {
 }
 
 /// A znode that was found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Hit {
     pub path: String,
     /// The first property that has the text, secrets masked; none if only the path has it.

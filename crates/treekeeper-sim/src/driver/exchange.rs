@@ -116,6 +116,7 @@ impl Session {
     }
 }
 
+/// Returns a span in the world's unit.
 pub fn micros(span: Duration) -> Micros {
     Micros::try_from(span.as_micros()).unwrap_or(Micros::MAX)
 }

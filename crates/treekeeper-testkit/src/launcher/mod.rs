@@ -286,7 +286,7 @@ fn configuration(directory: &Path, port: u16, secure_port: u16, lines: &[String]
 /// Returns `count` ports that are free now and that this process has not handed out lately.
 ///
 /// They lie below the kernel's ephemeral range, so that no other socket takes one while its server is stopped.
-fn free_ports(count: usize) -> Vec<u16> {
+pub fn free_ports(count: usize) -> Vec<u16> {
     const FIRST: u32 = 12_000;
     const PORTS: u32 = 20_000;
     static TAKEN: AtomicU32 = AtomicU32::new(0);

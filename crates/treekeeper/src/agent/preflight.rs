@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use rustix::fs::{Access, access};
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::convergence::{Rest, Step};
 use treekeeper_core::exchange::watch_hosts;
@@ -24,7 +25,7 @@ use crate::zk::{Session, SessionOptions};
 const READS_MAX: usize = 5;
 
 /// What an agent would do now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Preview {
     pub host: String,
     /// The version that runs here.

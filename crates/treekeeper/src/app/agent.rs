@@ -10,16 +10,11 @@ use treekeeper_core::model::{ZnodePath, printable, quoted};
 
 use super::actor::machine;
 use super::agent_file::FileSettings;
-use super::config::{AGENT_RETRY_PAUSE, AGENT_SESSION_TIMEOUT, AgentKeys, CountKey, OnFailureKey};
+use super::config::{AgentKeys, CountKey, OnFailureKey};
 use super::duration::duration;
 use super::hosts::check_host;
 use super::problem::Problem;
 use super::zkdeployment;
-
-/// How long a deploy may take.
-const TIMEOUT: Duration = Duration::from_secs(600);
-/// Where an agent keeps what it knows of its host.
-const RUN_DIRECTORY: &str = "/var/lib/treekeeper/agent";
 
 /// The settings of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +88,7 @@ impl HostSettings {
         }
         Ok(HostSettings {
             host,
-            run_directory: keys.run_directory.clone().unwrap_or_else(|| RUN_DIRECTORY.into()),
+            run_directory: keys.run_directory.clone(),
         })
     }
 }
@@ -122,10 +117,6 @@ impl AgentSettings {
                 printable(&path)
             )));
         }
-        let duration_of = |name, text: &Option<String>, preset| match text {
-            Some(text) => duration(name, text),
-            None => Ok(preset),
-        };
         Ok(AgentSettings {
             host,
             machine: machine(),
@@ -133,20 +124,16 @@ impl AgentSettings {
             run_directory,
             deploy: keys.deploy.clone(),
             after: keys.after.clone(),
-            timeout: duration_of("agent.timeout", &keys.timeout, TIMEOUT)?,
+            timeout: duration("agent.timeout", &keys.timeout)?,
             lock: keys.lock.as_deref().map(lock).transpose()?,
-            retries: keys.retries.unwrap_or(0),
-            retry_pause: duration_of("agent.retry_pause", &keys.retry_pause, AGENT_RETRY_PAUSE)?,
+            retries: keys.retries,
+            retry_pause: duration("agent.retry_pause", &keys.retry_pause)?,
             on_failure: match keys.on_failure {
-                None | Some(OnFailureKey::Stop) => OnFailure::Stop,
-                Some(OnFailureKey::Report) => OnFailure::Report,
+                OnFailureKey::Stop => OnFailure::Stop,
+                OnFailureKey::Report => OnFailure::Report,
             },
             max_parallel: keys.max_parallel.as_ref().map(parallel).transpose()?,
-            session_timeout: duration_of(
-                "agent.session_timeout",
-                &keys.session_timeout,
-                AGENT_SESSION_TIMEOUT,
-            )?,
+            session_timeout: duration("agent.session_timeout", &keys.session_timeout)?,
             metrics: keys.metrics.as_deref().map(loopback).transpose()?,
             files,
             secret_names: secret_names.to_vec(),

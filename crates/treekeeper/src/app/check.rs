@@ -1,14 +1,15 @@
 //! Checks the complete configuration at once, without a server and without git.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 
-use super::config::{self, Overrides, ServeKeys};
+use super::config::{self, Overrides};
 use super::problem::Problem;
 use super::settings::Settings;
 
 /// What a check of the configuration found.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ConfigCheck {
     /// The files that were read.
     pub files: Vec<String>,
@@ -62,7 +63,7 @@ fn problems(settings: &Settings) -> Vec<Problem> {
         policy,
         repository.and_then(Result::err),
         recipients,
-        settings.serve(ServeKeys::default()).err(),
+        settings.serve().err(),
         settings.webhook_secrets().err(),
         agent,
     ];

@@ -33,6 +33,11 @@ pub(super) fn duration(key: &str, text: &str) -> Result<Duration, Problem> {
     parse(text).map_err(|wrong| Problem::configuration(format!("{key} = {wrong}")))
 }
 
+/// Returns whole seconds as a configuration file has them.
+pub fn seconds(duration: Duration) -> String {
+    format!("{}s", duration.as_secs())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,6 @@
 //! The hosts: which ones a sync waits for, and what an operator says of one that is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::exchange::{Remembered, forget_host, free_slots_of, leave_rollout, remember_host};
@@ -26,7 +25,7 @@ const VERSIONS_MAX: usize = 10;
 /// # Errors
 /// Keys that contradict each other, a duration that is none.
 pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
-    let gate = keys.gate.unwrap_or(GateKey::Live);
+    let gate = keys.gate;
     let only = |key: &str, word: &str| {
         Problem::configuration(format!("{key} in [hosts] says nothing without gate = \"{word}\""))
     };
@@ -36,10 +35,8 @@ pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     if gate != GateKey::Listed && !keys.list.is_empty() {
         return Err(only("list", "listed"));
     }
-    let of = |key: &str, text: &Option<String>| -> Result<Option<Duration>, Problem> {
-        text.as_ref().map(|text| duration(key, text)).transpose()
-    };
-    if keys.canary.is_empty() && keys.soak.is_some() {
+    let soak = duration("hosts.soak", &keys.soak)?;
+    if keys.canary.is_empty() && !soak.is_zero() {
         return Err(Problem::configuration(
             "soak in [hosts] says nothing without a canary",
         ));
@@ -47,7 +44,11 @@ pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     let expected = match gate {
         GateKey::Live => Expected::Live,
         GateKey::Seen => Expected::Seen {
-            missing_after: of("hosts.missing_after", &keys.missing_after)?,
+            missing_after: keys
+                .missing_after
+                .as_ref()
+                .map(|text| duration("hosts.missing_after", text))
+                .transpose()?,
         },
         GateKey::Listed if keys.list.is_empty() => {
             return Err(
@@ -59,9 +60,9 @@ pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     };
     Ok(HostRules {
         expected,
-        min: keys.min.unwrap_or(0),
+        min: keys.min,
         canaries: keys.canary.clone(),
-        soak: of("hosts.soak", &keys.soak)?.unwrap_or_default(),
+        soak,
     })
 }
 

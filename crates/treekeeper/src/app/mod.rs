@@ -13,6 +13,7 @@ pub mod audit;
 pub mod blame;
 pub mod browse;
 pub mod capture;
+pub mod changed_files;
 pub mod check;
 pub mod config;
 pub mod doctor;

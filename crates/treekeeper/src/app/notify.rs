@@ -50,6 +50,8 @@ pub struct Forge {
     pub repository: String,
     /// Where a click on a status leads.
     pub link: Option<String>,
+    /// The same repository, as git reaches it.
+    pub git: Box<Repository>,
 }
 
 /// Returns everybody who is notified, with their secrets, which are read here.
@@ -80,7 +82,7 @@ pub(super) fn recipients(
         recipients.push(Recipient {
             sink: Sink {
                 name: FORGE.to_owned(),
-                interest: Interest::Commits(commit_status.success.unwrap_or_default()),
+                interest: Interest::Commits(commit_status.success),
             },
             way: Way::Forge(forge(kind, commit_status, repository)?),
         });
@@ -147,7 +149,7 @@ fn private(what: &str, address: &Address) -> Result<(), Problem> {
 fn signing_key(place: Option<&SecretPlace>) -> Result<Vec<u8>, Problem> {
     let Some(place) = place else {
         return Err(wrong("with url needs a secret that its requests are signed with")
-            .with_hint("`openssl rand -hex 32` makes one: secret = { file = \"/etc/treekeeper/notify\" }"));
+            .with_hint("`echo whsec_$(openssl rand -base64 32)` makes one: secret = { file = \"/etc/treekeeper/notify\" }"));
     };
     let text = place.read("secret of [[notify]]")?;
     let key = match text.strip_prefix("whsec_") {
@@ -194,6 +196,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
         token: token.read("token of [commit_status]")?,
         repository: path,
         link: keys.link.clone(),
+        git: Box::new(repository.clone()),
     })
 }
 

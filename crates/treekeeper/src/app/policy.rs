@@ -5,7 +5,6 @@ use std::time::Duration;
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
-use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{
@@ -71,16 +70,15 @@ impl SyncPolicy {
             let message = "`repair = true` overwrites drift, so `on_drift` can only be \"overwrite\"";
             return Err(Problem::configuration(message));
         }
-        let budget = DeleteBudget::default();
         Ok(SyncPolicy {
             lock,
             lock_wait,
             rules,
-            bump: config.bump.unwrap_or_default(),
+            bump: config.bump,
             secret_names: config.secrets.names.clone(),
             delete_budget: DeleteBudget {
-                znodes_max: config.delete.znodes_max.unwrap_or(budget.znodes_max),
-                percent_max: config.delete.percent_max.unwrap_or(budget.percent_max),
+                znodes_max: config.delete.znodes_max,
+                percent_max: config.delete.percent_max,
             },
             take_over: roots("take_over in [delete]", &config.delete.take_over)?,
             allowed_roots: roots("allow in [roots]", &config.roots.allow)?,
@@ -89,13 +87,13 @@ impl SyncPolicy {
                     .with_code(Code::CONFIGURATION)
             })?,
             batch_limits: batch_limits(&config.limits, wire),
-            any_history: config.git.history == Some(HistoryKey::Any),
+            any_history: config.git.history == HistoryKey::Any,
             prune_roots: config.delete.prune_roots,
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
             on_drift: config.on_drift,
             backup: BackupRules {
-                bytes_max: config.backup.bytes_max.unwrap_or(BACKUP_BYTES_MAX),
+                bytes_max: config.backup.bytes_max,
                 ..BackupRules::default()
             },
             before_sync: hooks::before_sync(&config.before_sync)?,
@@ -222,19 +220,13 @@ fn roots(key: &str, roots: &[String]) -> Result<Vec<ZnodePath>, Problem> {
 }
 
 fn batch_limits(keys: &LimitKeys, wire: Wire) -> BatchLimits {
-    let defaults = BatchLimits::default();
-    let transaction_bytes_max = keys.transaction_bytes.unwrap_or(defaults.transaction_bytes_max);
-    let transaction_operations_max = keys
-        .transaction_operations
-        .unwrap_or(defaults.transaction_operations_max);
-    let batch_bytes_max = keys.batch_bytes.unwrap_or(defaults.batch_bytes_max);
     BatchLimits {
-        transaction_bytes_max,
-        transaction_operations_max,
+        transaction_bytes_max: keys.transaction_bytes,
+        transaction_operations_max: keys.transaction_operations,
         // A batch is a transaction too.
-        batch_bytes_max: batch_bytes_max.min(transaction_bytes_max),
-        batch_operations_max: transaction_operations_max,
+        batch_bytes_max: keys.batch_bytes.min(keys.transaction_bytes),
+        batch_operations_max: keys.transaction_operations,
         wire,
-        ..defaults
+        ..BatchLimits::default()
     }
 }

@@ -219,12 +219,9 @@ impl Remote {
 fn unanswered(error: HttpError, is_order: bool) -> Problem {
     let was_sent = !matches!(
         error,
-        HttpError::Connect { .. } | HttpError::Tls { .. } | HttpError::Authorities(_)
+        HttpError::Connect { .. } | HttpError::Tls { .. } | HttpError::Setup(_)
     );
-    let mut message = error.to_string();
-    if let Some(cause) = std::error::Error::source(&error) {
-        message.push_str(&format!(": {cause}"));
-    }
+    let message = error.to_string();
     let problem = match was_sent && is_order {
         true => Problem::unknown(format!("{message}; whether it was carried out is not known")),
         false => Problem::error(message),

@@ -50,6 +50,13 @@ impl Repository {
         self.options.branch.as_deref()
     }
 
+    /// Returns the branch that is followed: the configured one, else the remote's default as it was last seen.
+    pub fn followed_branch(&self) -> Option<String> {
+        crate::git::Mirror::open(self.options.clone())
+            .ok()?
+            .followed_branch()
+    }
+
     /// Returns the path of the repository on its server, such as `owner/name`; `None` for a local one.
     pub fn server_path(&self) -> Option<String> {
         server_path(&self.options.url.to_string()).map(str::to_owned)

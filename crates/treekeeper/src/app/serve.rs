@@ -8,7 +8,7 @@ use treekeeper_core::access::Tokens;
 use treekeeper_core::model::remedy::Remedy;
 use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
-use super::config::{DriftKey, LISTEN, MetricsKey, SecretPlace, ServeKeys, SyncKey, WebhookKeys, read_text};
+use super::config::{DriftKey, MetricsKey, SecretPlace, ServeKeys, SyncKey, WebhookKeys, read_text};
 use super::duration::duration;
 use super::problem::Problem;
 use super::tokens;
@@ -27,6 +27,8 @@ pub struct ServeSettings {
     pub schedule: Schedule,
     /// Names by which it is reached, beside its address.
     pub hosts: Vec<String>,
+    /// The path below which a proxy shows it; empty for none.
+    pub base_path: String,
     /// Whether everybody may read the metrics.
     pub has_open_metrics: bool,
     tokens: Option<PathBuf>,
@@ -35,45 +37,25 @@ pub struct ServeSettings {
     tls: Option<(PathBuf, PathBuf)>,
 }
 
-impl Default for ServeSettings {
-    fn default() -> ServeSettings {
-        ServeSettings {
-            listen: LISTEN.to_owned(),
-            session_timeout: Duration::from_secs(10),
-            schedule: Schedule::default(),
-            hosts: Vec::new(),
-            has_open_metrics: false,
-            tokens: None,
-            allow_plaintext: false,
-            tls: None,
-        }
-    }
-}
-
 impl ServeSettings {
     /// Returns the settings that the keys name.
     ///
     /// # Errors
     /// Durations that can't be used.
     pub(super) fn of(keys: &ServeKeys) -> Result<ServeSettings, Problem> {
-        let preset = ServeSettings::default();
-        let time = |key, text: &Option<String>, preset| match text {
-            Some(text) => duration(key, text),
-            None => Ok(preset),
-        };
         let schedule = Schedule {
             syncing: match keys.sync {
-                None | Some(SyncKey::Auto) => Syncing::Auto,
-                Some(SyncKey::Manual) => Syncing::Manual,
+                SyncKey::Auto => Syncing::Auto,
+                SyncKey::Manual => Syncing::Manual,
             },
             drift: match keys.drift {
-                None | Some(DriftKey::Report) => Drift::Report,
-                Some(DriftKey::Heal) => Drift::Heal,
-                Some(DriftKey::Off) => Drift::Off,
+                DriftKey::Report => Drift::Report,
+                DriftKey::Heal => Drift::Heal,
+                DriftKey::Off => Drift::Off,
             },
-            poll: time("serve.poll", &keys.poll, preset.schedule.poll)?,
-            rescan: time("serve.rescan", &keys.rescan, preset.schedule.rescan)?,
-            stale_max: time("serve.stale_max", &keys.stale_max, preset.schedule.stale_max)?,
+            poll: duration("serve.poll", &keys.poll)?,
+            rescan: duration("serve.rescan", &keys.rescan)?,
+            stale_max: duration("serve.stale_max", &keys.stale_max)?,
         };
         if schedule.poll.min(schedule.rescan) < POLL_MIN {
             return Err(Problem::configuration(
@@ -81,15 +63,14 @@ impl ServeSettings {
             ));
         }
         Ok(ServeSettings {
-            listen: keys.listen.clone().unwrap_or(preset.listen),
-            session_timeout: time(
-                "serve.session_timeout",
-                &keys.session_timeout,
-                preset.session_timeout,
-            )?,
+            listen: keys.listen.clone(),
+            session_timeout: duration("serve.session_timeout", &keys.session_timeout)?,
             schedule,
             hosts: keys.hosts.clone(),
-            has_open_metrics: keys.metrics == Some(MetricsKey::Open),
+            base_path: base_path(keys.base_path.as_deref().unwrap_or_default()).ok_or_else(|| {
+                Problem::configuration("serve.base_path is not a path such as \"/treekeeper\"")
+            })?,
+            has_open_metrics: keys.metrics == MetricsKey::Open,
             tokens: keys.tokens.clone(),
             allow_plaintext: keys.allow_plaintext,
             tls: match (&keys.tls.certificate, &keys.tls.key) {
@@ -160,6 +141,14 @@ impl ServeSettings {
     }
 }
 
+/// Returns the path of a proxy without a slash at its end; `None` unless it can stand in a link as it is.
+pub fn base_path(text: &str) -> Option<String> {
+    let path = text.strip_suffix('/').unwrap_or(text);
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    let is_name = |name: &str| !matches!(name, "" | "." | "..") && name.bytes().all(is_plain);
+    (path.is_empty() || path.strip_prefix('/')?.split('/').all(is_name)).then(|| path.to_owned())
+}
+
 /// Reads the secrets of webhooks, the present one first.
 ///
 /// # Errors
@@ -192,7 +181,7 @@ mod tests {
 
     #[test]
     fn what_is_not_set_has_a_default() {
-        assert_eq!(settings(""), Ok(ServeSettings::default()));
+        assert_eq!(settings("").unwrap().schedule, Schedule::default());
         let slow = settings("poll = '5m'\nsync = 'manual'").unwrap().schedule;
         assert_eq!(
             (slow.poll, slow.syncing),
@@ -214,6 +203,24 @@ mod tests {
         insta::assert_snapshot!(listens("listen = '[::]:1'\nallow_plaintext = true", &none), @"other machines can reach [::]:1, and there are no tokens to know people by");
         insta::assert_snapshot!(listens("listen = '10.0.0.7:1'", &tokens), @"other machines can reach 10.0.0.7:1, and tokens would be sent in the clear");
         insta::assert_snapshot!(listens("listen = '10.0.0.7:1'\nallow_plaintext = true", &tokens), @"10.0.0.7:1");
+    }
+
+    #[test]
+    fn a_base_path_cannot_lead_elsewhere_or_be_markup() {
+        assert_eq!(
+            ["/a/b/", "/", ""].map(|text| base_path(text).unwrap()),
+            ["/a/b", "", ""]
+        );
+        for wrong in [
+            "a",
+            "//evil.example",
+            "/a/../b",
+            "/\"><b>",
+            "/a b",
+            "/\\evil.example",
+        ] {
+            assert_eq!(base_path(wrong), None, "{wrong}");
+        }
     }
 
     #[test]

@@ -10,14 +10,14 @@ use treekeeper_core::code::Code;
 use treekeeper_core::layer::{LayerLimits, Rules};
 use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_core::model::remedy::Fix;
-use treekeeper_core::model::{HashKey, Layers, Overlay, Ownership, printable};
-use treekeeper_core::plan::{BatchLimits, Secrets};
+use treekeeper_core::model::{HashKey, Layers, Ownership, printable};
+use treekeeper_core::plan::Secrets;
 use treekeeper_core::treefile::ParseLimits;
 
 use super::agent::{self, AgentSettings, HostSettings};
 use super::config::{
     self, ACL_HINT, AclKey, AclWord, AuthKeys, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
-    ServeTlsKeys, TlsKeys,
+    TlsKeys,
 };
 use super::duration::duration;
 use super::hooks;
@@ -38,14 +38,6 @@ use crate::zk::{Credentials, NewAcl, SessionOptions, TlsFiles};
 pub struct Settings {
     config: Config,
     ownership: Ownership,
-    lock: LockStyle,
-    overlay: Overlay,
-    /// The servers; `None` for the default.
-    zookeeper: Option<String>,
-    url: Option<String>,
-    branch: Option<String>,
-    path: Option<String>,
-    tree_directory: Option<PathBuf>,
 }
 
 impl Settings {
@@ -54,33 +46,23 @@ impl Settings {
     /// # Errors
     /// A configuration that cannot be read.
     pub fn read(overrides: &Overrides) -> Result<Settings, Problem> {
-        let config = config::read(overrides)?;
-        let Overrides {
-            zookeeper,
-            url,
-            branch,
-            path,
-            tree_directory,
-            overlay,
-            lock,
-            ..
-        } = overrides.clone();
+        let (mut config, flags) = (config::read(overrides)?, overrides.clone());
+        config.lock = flags.lock.unwrap_or(config.lock);
+        config.overlay = flags.overlay.unwrap_or(config.overlay);
+        config.zookeeper = flags.zookeeper.unwrap_or(config.zookeeper);
+        config.git.url = flags.url.or(config.git.url);
+        config.git.branch = flags.branch.or(config.git.branch);
+        config.git.path = flags.path.map_or(config.git.path, PathKey::One);
+        config.git.mirror = flags.tree_directory.or(config.git.mirror);
         Ok(Settings {
             ownership: policy::ownership(&config.ownership)?,
-            lock: lock.or(config.lock).unwrap_or_default(),
-            overlay: overlay.or(config.overlay).unwrap_or_default(),
-            zookeeper: zookeeper.or_else(|| config.zookeeper.clone()),
-            url: url.or_else(|| config.git.url.clone()),
-            branch: branch.or_else(|| config.git.branch.clone()),
-            path: path.or_else(|| config.git.path.as_ref().map(PathKey::joined)),
-            tree_directory: tree_directory.or_else(|| config.git.mirror.clone()),
             config,
         })
     }
 
     /// Returns the lock style.
     pub fn lock(&self) -> LockStyle {
-        self.lock
+        self.config.lock
     }
 
     /// Returns the property names that look secret, in addition to the built-in ones.
@@ -109,12 +91,12 @@ impl Settings {
     pub fn rules(&self) -> Rules {
         let (parse_limits, layer_limits) = tree_limits(&self.config.limits);
         Rules {
-            overlay: self.overlay,
+            overlay: self.config.overlay,
             parse_limits,
             layer_limits,
             mounts: self.config.mount.clone(),
             ownership: self.ownership.clone(),
-            layers: self.path.as_deref().map(Layers::of_path).unwrap_or_default(),
+            layers: Layers::of_path(&self.config.git.path.joined()),
             secret_names: self.secret_names().to_vec(),
             ..Rules::default()
         }
@@ -122,14 +104,13 @@ impl Settings {
 
     /// Returns what gives a commit its meaning here.
     pub fn meaning(&self) -> Meaning {
-        Meaning::new(self.path.as_deref().unwrap_or_default(), self.overlay)
+        Meaning::new(&self.config.git.path.joined(), self.config.overlay)
             .with_mounts(self.config.mount.clone())
     }
 
     /// Returns the size limit of one transaction, in bytes.
     pub fn transaction_bytes_max(&self) -> usize {
-        let default = BatchLimits::default().transaction_bytes_max;
-        self.config.limits.transaction_bytes.unwrap_or(default)
+        self.config.limits.transaction_bytes
     }
 
     /// Returns how sessions are opened, with the credentials, which are read here.
@@ -137,18 +118,21 @@ impl Settings {
     /// # Errors
     /// Credentials or durations that cannot be used.
     pub fn connection(&self) -> Result<SessionOptions, Problem> {
-        let keys = &self.config.auth;
-        let mut options = SessionOptions::default();
-        if let Some(connect) = &self.zookeeper {
-            options.connect.clone_from(connect);
-        }
-        options.credentials = credentials(keys)?;
-        options.tls = keys.tls.as_ref().map(tls_files).transpose()?;
-        options.allow_plaintext = keys.allow_plaintext;
-        options.new_acl = new_acl(keys.acl.as_ref())?;
-        options.hosts = self.hosts()?;
-        options.listed_hosts = self.config.hosts.list.clone().into();
-        if keys.acl == Some(AclKey::Word(AclWord::Creator)) && !options.is_authenticated() {
+        let (keys, limits) = (&self.config.auth, &self.config.limits);
+        let options = SessionOptions {
+            connect: self.config.zookeeper.clone(),
+            credentials: credentials(keys)?,
+            tls: keys.tls.as_ref().map(tls_files).transpose()?,
+            allow_plaintext: keys.allow_plaintext,
+            new_acl: new_acl(&keys.acl)?,
+            hosts: self.hosts()?,
+            listed_hosts: self.config.hosts.list.clone().into(),
+            connect_timeout: duration("limits.connect_timeout", &limits.connect_timeout)?,
+            request_timeout: duration("limits.request_timeout", &limits.request_timeout)?,
+            session_timeout: duration("limits.session_timeout", &limits.session_timeout)?,
+            ..SessionOptions::default()
+        };
+        if keys.acl == AclKey::Word(AclWord::Creator) && !options.is_authenticated() {
             return Err(Problem::configuration(
                 "[auth] says acl = \"creator\", but there are no credentials to be the creator",
             ));
@@ -158,28 +142,6 @@ impl Settings {
                 "acl in [auth] leaves treekeeper out: it could not change or delete what it creates",
             )
             .with_hint("give its identity cdrwa, such as with \"auth::cdrwa\" and credentials"));
-        }
-        let limits = &self.config.limits;
-        for (key, text, target) in [
-            (
-                "limits.connect_timeout",
-                &limits.connect_timeout,
-                &mut options.connect_timeout,
-            ),
-            (
-                "limits.request_timeout",
-                &limits.request_timeout,
-                &mut options.request_timeout,
-            ),
-            (
-                "limits.session_timeout",
-                &limits.session_timeout,
-                &mut options.session_timeout,
-            ),
-        ] {
-            if let Some(text) = text {
-                *target = duration(key, text)?;
-            }
         }
         Ok(options)
     }
@@ -199,7 +161,7 @@ impl Settings {
 
     /// Returns whether a repository is configured.
     pub fn has_repository(&self) -> bool {
-        self.url.is_some()
+        self.config.git.url.is_some()
     }
 
     /// Returns the configured repository.
@@ -207,82 +169,62 @@ impl Settings {
     /// # Errors
     /// No URL, or one that is not allowed; invalid durations.
     pub fn repository(&self) -> Result<Repository, Problem> {
-        let Some(url) = &self.url else {
+        let Some(url) = &self.config.git.url else {
             return Err(Problem::usage("which repository?")
                 .with_code(Code::CONFIGURATION)
                 .with_remedy(Fix::Repository));
         };
-        let mirror = match &self.tree_directory {
+        let mirror = match &self.config.git.mirror {
             Some(directory) => mirror_in(directory),
             None => default_mirror(url)?,
         };
         let mut options = GitOptions::new(url, mirror)?;
         let (keys, limits) = (&self.config.git, &self.config.limits);
-        options.branch.clone_from(&self.branch);
-        if let Some(path) = &self.path {
-            options.path.clone_from(path);
-        }
-        options.retries = keys.retries.unwrap_or(options.retries);
-        if let Some(pause) = &keys.retry_pause {
-            options.retry_pause = duration("git.retry_pause", pause)?;
-        }
+        options.branch.clone_from(&self.config.git.branch);
+        options.path = keys.path.joined();
+        options.retries = keys.retries;
+        options.retry_pause = duration("git.retry_pause", &keys.retry_pause)?;
         for place in self.config.secret_places() {
             if let SecretPlace::Env(name) = place {
                 options.environment.withhold(name);
             }
         }
         options.environment.pass(&keys.environment);
-        if let Some(timeout) = &limits.git_timeout {
-            let timeout = duration("limits.git_timeout", timeout)?;
-            options.limits.wall_max = Some(timeout);
-            options.fetch_max = timeout;
-        }
-        if let Some(bytes) = limits.git_memory_bytes {
-            options.limits = ProcessLimits {
-                address_space_bytes_max: (bytes > 0).then_some(bytes),
-                ..options.limits
-            };
-        }
-        options.limits.file_bytes_max = limits.repository_bytes.or(options.limits.file_bytes_max);
+        options.fetch_max = duration("limits.git_timeout", &limits.git_timeout)?;
+        options.limits = ProcessLimits {
+            wall_max: Some(options.fetch_max),
+            memory_bytes_max: Some(limits.git_memory_bytes).filter(|bytes| *bytes > 0),
+            file_bytes_max: Some(limits.repository_bytes),
+            ..options.limits
+        };
         Ok(Repository::new(options, self.read_limits()))
     }
 
     /// Returns how much the tree files may hold before they are read.
     pub fn read_limits(&self) -> ReadLimits {
-        let (keys, read) = (&self.config.limits, ReadLimits::default());
         ReadLimits {
-            file_bytes_max: keys.file_bytes.map_or(read.file_bytes_max, |bytes| bytes as u64),
-            total_bytes_max: keys.repository_bytes.unwrap_or(read.total_bytes_max),
-            ..read
+            file_bytes_max: self.config.limits.file_bytes as u64,
+            total_bytes_max: self.config.limits.repository_bytes,
+            ..ReadLimits::default()
         }
     }
 
-    /// Returns what the daemon does by itself, and where it listens; `overrides` go before the configuration.
+    /// Returns the keys of `[serve]`, for its flags to override.
+    pub fn serve_keys(&mut self) -> &mut ServeKeys {
+        &mut self.config.serve
+    }
+
+    /// Returns what the daemon does by itself, and where it listens.
     ///
     /// # Errors
     /// Durations that can't be used.
-    pub fn serve(&self, overrides: ServeKeys) -> Result<ServeSettings, Problem> {
-        let keys = self.config.serve.clone();
-        ServeSettings::of(&ServeKeys {
-            listen: overrides.listen.or(keys.listen),
-            poll: overrides.poll.or(keys.poll),
-            rescan: overrides.rescan.or(keys.rescan),
-            stale_max: overrides.stale_max.or(keys.stale_max),
-            session_timeout: overrides.session_timeout.or(keys.session_timeout),
-            sync: overrides.sync.or(keys.sync),
-            drift: overrides.drift.or(keys.drift),
-            tokens: overrides.tokens.or(keys.tokens),
-            hosts: match overrides.hosts.is_empty() {
-                true => keys.hosts,
-                false => overrides.hosts,
-            },
-            allow_plaintext: overrides.allow_plaintext || keys.allow_plaintext,
-            metrics: overrides.metrics.or(keys.metrics),
-            tls: ServeTlsKeys {
-                certificate: overrides.tls.certificate.or(keys.tls.certificate),
-                key: overrides.tls.key.or(keys.tls.key),
-            },
-        })
+    pub fn serve(&self) -> Result<ServeSettings, Problem> {
+        ServeSettings::of(&self.config.serve)
+    }
+
+    /// Returns the files with tokens, secrets and certificates.
+    pub fn credential_files(&self) -> Vec<PathBuf> {
+        self.config.credential_files()
     }
 
     /// Returns whether this machine has an agent.
@@ -311,11 +253,7 @@ impl Settings {
 
     /// Returns the cluster's name for people and programs elsewhere.
     pub fn cluster_name(&self) -> String {
-        let connect = || {
-            let preset = || SessionOptions::default().connect;
-            self.zookeeper.clone().unwrap_or_else(preset)
-        };
-        printable(&self.config.cluster.clone().unwrap_or_else(connect)).into_owned()
+        printable(self.config.cluster.as_ref().unwrap_or(&self.config.zookeeper)).into_owned()
     }
 
     /// Returns who is notified, with the secrets that it needs, which are read here.
@@ -369,12 +307,14 @@ impl Settings {
         connection: &SessionOptions,
         lock_wait: Option<Duration>,
     ) -> Result<SyncPolicy, Problem> {
-        let lock_wait = match (lock_wait, &self.config.lock_wait) {
-            (Some(wait), _) => wait,
-            (None, Some(text)) => duration("lock_wait", text)?,
-            (None, None) => Duration::ZERO,
-        };
-        SyncPolicy::new(&self.config, self.lock, self.rules(), lock_wait, connection)
+        let lock_wait = lock_wait.map_or_else(|| duration("lock_wait", &self.config.lock_wait), Ok)?;
+        SyncPolicy::new(
+            &self.config,
+            self.config.lock,
+            self.rules(),
+            lock_wait,
+            connection,
+        )
     }
 }
 
@@ -396,34 +336,33 @@ impl Redaction {
 
 /// Returns the limits of files and trees.
 fn tree_limits(keys: &LimitKeys) -> (ParseLimits, LayerLimits) {
-    let (parse, layer) = (ParseLimits::default(), LayerLimits::default());
     let parse = ParseLimits {
-        file_bytes: keys.file_bytes.unwrap_or(parse.file_bytes),
-        line_bytes: keys.line_bytes.unwrap_or(parse.line_bytes),
-        depth: keys.depth.unwrap_or(parse.depth),
-        path_bytes: keys.path_bytes.unwrap_or(parse.path_bytes),
-        znodes: keys.znodes.unwrap_or(parse.znodes),
-        node_data_bytes: keys.node_data_bytes.unwrap_or(parse.node_data_bytes),
-        child_names_bytes: keys.child_names_bytes.unwrap_or(parse.child_names_bytes),
-        diagnostics: keys.diagnostics.unwrap_or(parse.diagnostics),
+        file_bytes: keys.file_bytes,
+        line_bytes: keys.line_bytes,
+        depth: keys.depth,
+        path_bytes: keys.path_bytes,
+        znodes: keys.znodes,
+        node_data_bytes: keys.node_data_bytes,
+        child_names_bytes: keys.child_names_bytes,
+        diagnostics: keys.diagnostics,
     };
     let layer = LayerLimits {
-        znodes: keys.znodes.unwrap_or(layer.znodes),
-        depth: keys.depth.unwrap_or(layer.depth),
-        path_bytes: keys.path_bytes.unwrap_or(layer.path_bytes),
-        node_data_bytes: keys.node_data_bytes.unwrap_or(layer.node_data_bytes),
-        child_names_bytes: keys.child_names_bytes.unwrap_or(layer.child_names_bytes),
+        znodes: keys.znodes,
+        depth: keys.depth,
+        path_bytes: keys.path_bytes,
+        node_data_bytes: keys.node_data_bytes,
+        child_names_bytes: keys.child_names_bytes,
     };
     (parse, layer)
 }
 
 /// Returns the ACL of new znodes.
-fn new_acl(key: Option<&AclKey>) -> Result<NewAcl, Problem> {
+fn new_acl(key: &AclKey) -> Result<NewAcl, Problem> {
     Ok(match key {
-        None | Some(AclKey::Word(AclWord::Inherit)) => NewAcl::Inherit,
-        Some(AclKey::Word(AclWord::Open)) => NewAcl::Open,
-        Some(AclKey::Word(AclWord::Creator)) => NewAcl::creator(),
-        Some(AclKey::Entries(entries)) => NewAcl::parse(entries).map_err(|wrong| {
+        AclKey::Word(AclWord::Inherit) => NewAcl::Inherit,
+        AclKey::Word(AclWord::Open) => NewAcl::Open,
+        AclKey::Word(AclWord::Creator) => NewAcl::creator(),
+        AclKey::Entries(entries) => NewAcl::parse(entries).map_err(|wrong| {
             Problem::configuration(format!("acl in [auth] has {}", printable(&wrong))).with_hint(ACL_HINT)
         })?,
     })

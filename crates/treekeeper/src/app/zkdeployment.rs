@@ -32,7 +32,7 @@ pub(super) fn over(keys: &AgentKeys, file: &Path) -> Result<AgentKeys, Problem> 
     let shell = |command: String| ["/bin/sh".to_owned(), "-c".to_owned(), command].to_vec();
     Ok(AgentKeys {
         host: Some(needed("host-id")?),
-        run_directory: Some(needed("run-directory")?.into()),
+        run_directory: needed("run-directory")?.into(),
         role: value("role")?.or_else(|| keys.role.clone()),
         after: value("after")?.map_or_else(|| keys.after.clone(), shell),
         ..keys.clone()
@@ -105,7 +105,7 @@ mod tests {
         };
         let found = over(&keys, &at("ini")).unwrap();
         assert_eq!(found.host.as_deref(), Some("web-7"));
-        assert_eq!(found.run_directory.as_deref(), Some(Path::new("/srv/run")));
+        assert_eq!(found.run_directory, Path::new("/srv/run"));
         assert_eq!(
             (found.role, found.deploy),
             (keys.role.clone(), keys.deploy.clone())

@@ -20,7 +20,7 @@ pub fn example() -> String {
     let mut text = comment(INTRODUCTION) + &comment(VARIABLES);
     for section in sections() {
         text.push('\n');
-        text.push_str(&comment(section.about));
+        text.push_str(&comment(&section.about));
         if !section.name.is_empty() {
             let mark = if section.is_harmless { "" } else { "#" };
             text.push_str(&format!("{mark}[{}]\n", section.name));
@@ -36,11 +36,7 @@ pub fn example() -> String {
 
 /// Returns what a key is for, and what holds without it.
 fn sentence(key: &KeyEntry) -> String {
-    match key.otherwise {
-        "" => key.about.to_owned(),
-        // It begins with "not set".
-        otherwise => format!("{} N{}.", key.about, otherwise.trim_start_matches('n')),
-    }
+    format!("{} {}", key.about, key.otherwise).trim_end().to_owned()
 }
 
 fn comment(text: &str) -> String {
@@ -60,12 +56,12 @@ pub fn manual() -> String {
     page.control("PP", []);
     page.text([roman(VARIABLES)]);
     for section in sections() {
-        let title = match section.name {
+        let title = match section.name.as_str() {
             "" => "BEFORE THE FIRST SECTION".to_owned(),
             name => format!("[{name}]"),
         };
         page.control("SH", [title.as_str()]);
-        page.text([roman(section.about)]);
+        page.text([roman(&section.about)]);
         for key in &section.keys {
             page.control("TP", []);
             let value = format!(" = {}", key.value);

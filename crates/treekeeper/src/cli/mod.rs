@@ -20,6 +20,7 @@ mod foreground;
 mod global;
 mod help;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
+mod init;
 mod interrupt;
 mod intervene;
 mod letters;
@@ -40,6 +41,8 @@ mod server;
 mod signals;
 mod stdout;
 mod terminal;
+#[cfg(all(test, feature = "agent", feature = "serve"))]
+mod tests;
 
 use std::process::ExitCode;
 
@@ -63,6 +66,9 @@ use global::Global;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {
+    if let Some(exit) = init::supervise() {
+        return exit;
+    }
     let arguments = match quick::read() {
         Ok(arguments) => arguments,
         Err(error) => return answer(&error),

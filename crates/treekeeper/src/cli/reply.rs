@@ -1,5 +1,6 @@
 //! `--json`: what a command prints for programs, one object whatever happens.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::code::Code;
 use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
@@ -28,8 +29,8 @@ pub fn print_with(reply: &Reply<impl Serialize>, field: &str, json: &str) -> Res
 }
 
 /// What is wrong with tree files.
-#[derive(Serialize)]
-struct Invalid {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Invalid {
     diagnostics: Vec<DiagnosticReport>,
 }
 
@@ -44,8 +45,8 @@ pub fn print_invalid(found: &[Diagnostic], secrets: &[String]) -> Result<(), Pro
 }
 
 /// A text that is for another program, such as a shell.
-#[derive(Serialize)]
-struct Script<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Script<'a> {
     text: &'a str,
 }
 
@@ -63,7 +64,7 @@ pub fn print_script(text: &[u8], is_json: bool) -> Result<(), Problem> {
 }
 
 /// What a check of the configuration found, for programs.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 pub struct Checked {
     #[serde(flatten)]
     found: ConfigCheck,

@@ -19,7 +19,7 @@ use super::runtime::block_on;
 use super::say;
 use super::stdout::{print_folded, print_json, print_text};
 use crate::app::Problem;
-use crate::app::config::{LISTEN, SecretPlace, read_text};
+use crate::app::config::{SecretPlace, ServeKeys, read_text};
 use crate::app::remote::{Remote, RemoteOptions, unknown_outcome};
 use crate::http::Authorities;
 
@@ -75,7 +75,7 @@ impl ServerArgs {
     pub fn daemon_or_local(&self, global: &Global) -> Result<Daemon, Problem> {
         match &self.server {
             Some(url) => self.at(url, global),
-            None => self.at(&format!("http://{LISTEN}"), global),
+            None => self.at(&format!("http://{}", ServeKeys::default().listen), global),
         }
     }
 

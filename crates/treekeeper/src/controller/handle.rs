@@ -15,8 +15,10 @@ use treekeeper_core::report::known::Known;
 use super::asked::{Asked, Submitted};
 use super::changes::Changes;
 use super::journal::{Journal, Note};
+use super::logouts::Logouts;
 use super::{Measures, Settings};
 use crate::app::{Problem, audit};
+use crate::progress::NOTE;
 
 /// How long the daemon may show no sign of life.
 const SILENT_MAX: Duration = Duration::from_secs(60);
@@ -78,6 +80,7 @@ pub struct Handle {
     pub(super) orders: mpsc::Sender<Asked>,
     pub(super) settings: watch::Sender<Settings>,
     pub(super) measures: Measures,
+    pub(super) logouts: Logouts,
 }
 
 impl Handle {
@@ -85,6 +88,37 @@ impl Handle {
     pub fn hook(&self) {
         // If one is waiting already, the look that answers it answers this one too.
         let _ = self.hook.try_send(());
+    }
+
+    /// Returns whether a login was ended, here or on another replica.
+    pub fn is_logged_out(&self, id: &str) -> bool {
+        self.logouts.contains(id)
+    }
+
+    /// Ends a login; it waits at most 4 s for ZooKeeper to take that to the other replicas.
+    pub async fn log_out(&self, id: String) {
+        let (logouts, connection) = (
+            self.logouts.clone(),
+            self.settings.borrow().syncer.connection.clone(),
+        );
+        let runtime = tokio::runtime::Handle::current();
+        // The futures of a session cannot be sent to another thread.
+        let shared = tokio::task::spawn_blocking(move || {
+            let shared = runtime.block_on(async {
+                tokio::time::timeout(ANSWERED_WITHIN, logouts.add(id, &connection)).await
+            });
+            shared
+                .ok()
+                .map(|shared| shared.map_err(|error| error.to_string()))
+        });
+        if let Err(why) = shared
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or_else(|| Err("ZooKeeper does not answer".to_owned()))
+        {
+            tracing::warn!(target: NOTE, "a logout counts on this replica only: {why}");
+        }
     }
 
     /// Takes an order, and returns once it is done or queued for the leader. Its outcome is unknown if the cluster has not

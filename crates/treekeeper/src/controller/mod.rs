@@ -11,6 +11,7 @@ mod drift;
 mod handle;
 mod heal;
 mod journal;
+mod logouts;
 mod look;
 mod measures;
 mod notice;
@@ -42,6 +43,7 @@ use crate::zk::Watching;
 use board::Board;
 use desk::Desk;
 use journal::Journal;
+use logouts::Logouts;
 use orders::Queued;
 
 pub use asked::Submitted;
@@ -93,6 +95,7 @@ pub struct Daemon {
     /// Its roots that the state does not list.
     unlisted_roots: Vec<String>,
     replica: Replica,
+    logouts: Logouts,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// What waits for the leader, which this replica is.
@@ -135,6 +138,7 @@ impl Daemon {
             journal: Arc::clone(&journal),
             orders,
             settings: configure,
+            logouts: Logouts::default(),
             measures: measures.clone(),
         };
         let desk = Desk {
@@ -164,6 +168,7 @@ impl Daemon {
             synced: None,
             unlisted_roots: Vec::new(),
             replica: Replica::default(),
+            logouts: handle.logouts.clone(),
             drifted: Arc::default(),
             orders: VecDeque::new(),
             aborts,

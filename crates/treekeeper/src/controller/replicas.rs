@@ -27,7 +27,12 @@ impl Daemon {
             self.syncer.actor,
             std::process::id()
         );
-        let elected = match self.replica.elect(session, data.as_bytes()).await {
+        // A replica that may not read the logouts knows its own.
+        let (elected, _) = tokio::join!(
+            self.replica.elect(session, data.as_bytes()),
+            self.logouts.read(session)
+        );
+        let elected = match elected {
             // Whoever may only read never leads.
             Err(ZkError::Denied { .. }) => {
                 self.elected(Role::Standby).await;

@@ -134,6 +134,12 @@ pub enum GitError {
         /// Masked.
         url: String,
     },
+    /// The remote is a partial clone: git does not fetch the objects that it lacks on behalf of another repository.
+    #[error("{url} is a partial clone, which lacks the files of some commits")]
+    RemotePartial {
+        /// Masked.
+        url: String,
+    },
     /// This machine has no space left for what git writes.
     #[error("the disk with the mirror {} is full: {detail}", shown(path))]
     DiskFull {
@@ -282,6 +288,7 @@ impl GitError {
             GitError::FetchFailed { .. }
             | GitError::RepositoryMissing { .. }
             | GitError::RemoteShallow { .. }
+            | GitError::RemotePartial { .. }
             | GitError::LimitExceeded { .. } => Code::FETCH_FAILED,
             GitError::NotFetched { .. }
             | GitError::RepositoryEmpty { .. }
@@ -381,6 +388,10 @@ impl GitError {
                 "fetch its history: git -C {url} fetch --unshallow; actions/checkout does with fetch-depth: 0, \
                  GitLab with GIT_DEPTH: 0"
             ),
+            GitError::RemotePartial { .. } => {
+                "clone it without a filter; or, if you trust its configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches the missing files"
+                    .to_owned()
+            }
             GitError::DiskFull { path, .. } => format!(
                 "free some space, or put the mirror elsewhere with --tree-directory: df -h {}",
                 path.parent().map(shown).unwrap_or_default()

@@ -24,6 +24,9 @@ pub(super) const LIST_BYTES_MAX: u64 = 256 << 20;
 /// How git says that the remote has changed its object format, which no check of the mirror shows.
 const OTHER_FORMAT: &str = "mismatched algorithms";
 
+/// The extension of the file beside the mirror that names the remote's default branch.
+const DEFAULT_BRANCH: &str = "branch";
+
 /// A bare mirror of one repository.
 #[derive(Debug)]
 pub struct Mirror {
@@ -125,6 +128,12 @@ impl Mirror {
             }
             other => other,
         }
+    }
+
+    /// Returns the configured branch, else the remote's default as of the last fetch.
+    pub fn followed_branch(&self) -> Option<String> {
+        let noted = || std::fs::read_to_string(self.place.beside(DEFAULT_BRANCH)).ok();
+        self.options.branch.clone().or_else(noted)
     }
 
     /// Returns the commit of the branch or, if given, of `revision`: a branch, a tag or a commit id.
@@ -379,6 +388,9 @@ impl Mirror {
             ],
             Input::Empty,
         )?;
+        if let Some(Head::Branch(branch)) = &head {
+            self.place.note(DEFAULT_BRANCH, branch);
+        }
         self.fetched = Some(Fetched {
             refs: Refs::parse(&output),
             head,

@@ -10,6 +10,11 @@ use super::error::GitError;
 use super::halt::Halt;
 use super::url::GitUrl;
 
+/// How often a failed fetch is repeated by default.
+pub const RETRIES: u32 = 3;
+/// The default pause before a fetch is repeated.
+pub const RETRY_PAUSE: Duration = Duration::from_secs(3);
+
 /// Where the tree files are and how git is run.
 #[derive(Clone, Debug)]
 pub struct GitOptions {
@@ -46,8 +51,8 @@ impl GitOptions {
             mirror: mirror.into(),
             limits: ProcessLimits::default(),
             fetch_max: Duration::from_secs(300),
-            retries: 3,
-            retry_pause: Duration::from_secs(3),
+            retries: RETRIES,
+            retry_pause: RETRY_PAUSE,
             repack_from_bytes: 64 << 20,
             environment: Environment::inherited(),
             halt: Halt::default(),
@@ -66,8 +71,8 @@ pub struct ProcessLimits {
     pub idle_max: Option<Duration>,
     /// Processor time, in seconds.
     pub cpu_seconds_max: Option<u64>,
-    /// Address space, in bytes.
-    pub address_space_bytes_max: Option<u64>,
+    /// Writable memory, in bytes; address space that is only reserved does not count.
+    pub memory_bytes_max: Option<u64>,
     /// Size of one file that git writes (a pack, so it limits the repository), in bytes.
     pub file_bytes_max: Option<u64>,
     /// Number of open files.
@@ -80,7 +85,7 @@ impl Default for ProcessLimits {
             wall_max: Some(Duration::from_secs(300)),
             idle_max: Some(Duration::from_secs(60)),
             cpu_seconds_max: Some(300),
-            address_space_bytes_max: Some(2 << 30),
+            memory_bytes_max: Some(2 << 30),
             file_bytes_max: Some(2 << 30),
             open_files_max: Some(256),
         }

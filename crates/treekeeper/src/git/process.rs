@@ -2,12 +2,13 @@
 //!
 //! Knows nothing of mirrors and commits. Kills only groups whose leader it started and has not yet reaped.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -38,7 +39,6 @@ const SETTINGS: &[&str] = &[
     "fetch.fsckObjects=true",
     "fetch.recurseSubmodules=false",
     "submodule.recurse=false",
-    "http.followRedirects=false",
     "http.sslVersion=tlsv1.2",
     // A git whose treekeeper was killed gives up by itself.
     "http.lowSpeedLimit=1",
@@ -47,7 +47,7 @@ const SETTINGS: &[&str] = &[
     "maintenance.auto=false",
     // Every fetched pack stays a pack, so the file size limit bounds what one fetch can write.
     "fetch.unpackLimit=1",
-    // These three keep git within its address space: pack windows, and the stacks and arenas of threads.
+    // These three bound git's memory: pack windows, and the stacks and arenas of threads.
     "core.packedGitLimit=512m",
     "core.packedGitWindowSize=64m",
     "pack.threads=4",
@@ -114,6 +114,8 @@ pub(crate) struct Runner {
     environment: Environment,
     url: GitUrl,
     halt: Halt,
+    /// Set once the server has answered with a redirect.
+    is_redirected: OnceLock<()>,
 }
 
 impl Runner {
@@ -124,6 +126,7 @@ impl Runner {
             environment: options.environment.clone(),
             url: options.url.clone(),
             halt: options.halt.clone(),
+            is_redirected: OnceLock::new(),
         }
     }
 
@@ -205,6 +208,11 @@ impl Runner {
         self.command(invocation).stdin(Stdio::piped()).spawn()
     }
 
+    /// Makes git follow redirects from now on; returns false if it does already.
+    pub(super) fn follow_redirects(&self) -> bool {
+        self.is_redirected.set(()).is_ok()
+    }
+
     pub(super) fn is_halted(&self) -> bool {
         self.halt.is_halted()
     }
@@ -219,6 +227,12 @@ impl Runner {
         for setting in SETTINGS {
             command.args(["-c", setting]);
         }
+        let follows = if self.is_redirected.get().is_some() {
+            "initial"
+        } else {
+            "false"
+        };
+        command.args(["-c", &format!("http.followRedirects={follows}")]);
         let is_local = self.url.transport() == Transport::Local;
         if is_local {
             command.args(["-c", "protocol.file.allow=always"]);
@@ -237,35 +251,24 @@ impl Runner {
             .env("LC_ALL", "C")
             .env("GIT_TERMINAL_PROMPT", "0")
             .env("GIT_NO_REPLACE_OBJECTS", "1")
+            // A mirror has our own configuration file, which names no other format.
+            .env("GIT_DEFAULT_REF_FORMAT", "files")
             .env(holder::OWNER, holder::owner());
         // Takes precedence over any `protocol.*.allow` in the user's configuration.
         command.env(
             "GIT_ALLOW_PROTOCOL",
             if is_local { "ssh:https:file" } else { "ssh:https" },
         );
-        self.add_url_settings(&mut command);
+        command.envs(
+            self.url
+                .variables(&self.environment, self.is_redirected.get().is_some()),
+        );
         command
             .process_group(0)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command
-    }
-
-    /// Adds the settings with the user information of the URL to those that the user's environment has.
-    fn add_url_settings(&self, command: &mut Command) {
-        let settings = self.url.settings();
-        if settings.is_empty() {
-            return;
-        }
-        let count = self.environment.get("GIT_CONFIG_COUNT").and_then(OsStr::to_str);
-        let first: usize = count.and_then(|count| count.parse().ok()).unwrap_or(0);
-        command.env("GIT_CONFIG_COUNT", (first + settings.len()).to_string());
-        for (index, (key, value)) in (first..).zip(settings) {
-            command
-                .env(format!("GIT_CONFIG_KEY_{index}"), key)
-                .env(format!("GIT_CONFIG_VALUE_{index}"), value);
-        }
     }
 
     /// Returns the script that sets the limits. It ignores failures: the limit was lower already, or the
@@ -278,10 +281,8 @@ impl Runner {
                 let _ = write!(script, "ulimit {option} {value} 2>/dev/null || :; ");
             }
         };
-        set(
-            "-v",
-            limits.address_space_bytes_max.map(|bytes| bytes.div_ceil(1024)),
-        );
+        // Not `-v`: credential helpers inherit it, and runtimes such as .NET reserve far more than they use.
+        set("-d", limits.memory_bytes_max.map(|bytes| bytes.div_ceil(1024)));
         // POSIX counts blocks of 512 bytes.
         set("-f", limits.file_bytes_max.map(|bytes| bytes.div_ceil(512)));
         set("-n", limits.open_files_max);
@@ -314,7 +315,7 @@ impl Runner {
                 .cpu_seconds_max
                 .filter(|value| *value > 0)
                 .map(|value| format!("{value} s")),
-            Limit::AddressSpace => bytes(limits.address_space_bytes_max),
+            Limit::AddressSpace => bytes(limits.memory_bytes_max),
             Limit::FileSize => bytes(limits.file_bytes_max),
             Limit::Output => None,
         }

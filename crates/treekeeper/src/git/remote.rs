@@ -22,6 +22,9 @@ use crate::progress::NOTE;
 /// What git says, successful, when it left out refs because the remote lacks their history.
 const SHALLOW: &str = "shallow roots are not allowed";
 
+/// How git reports a redirect that it may not follow.
+const REDIRECT: &str = "returned error: 30";
+
 /// How long one attempt may take.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
@@ -140,10 +143,10 @@ impl Mirror {
         if url.transport() == Transport::Local && !Path::new(url.argument()).exists() {
             return Err(GitError::RepositoryMissing { url: url.to_string() });
         }
-        let mut stdout = Vec::new();
+        let (mut stdout, arguments) = (Vec::new(), Vec::from_iter(arguments));
         let invocation = Invocation {
             repository,
-            arguments: arguments.into_iter().map(OsString::from).collect(),
+            arguments: arguments.iter().map(OsString::from).collect(),
             input: match lock {
                 Some(lock) => Input::Lock(lock.file()?),
                 None => Input::Empty,
@@ -160,6 +163,15 @@ impl Mirror {
                 Err(GitError::RemoteShallow { url: url.to_string() })
             }
             true => Ok(stdout),
+            false if finished.complaint.contains(REDIRECT) && self.runner.follow_redirects() => {
+                self.remote(repository, arguments, lock, patience)
+            }
+            false
+                if url.transport() == Transport::Local
+                    && lacks_objects(&finished.complaint, Path::new(url.argument())) =>
+            {
+                Err(GitError::RemotePartial { url: url.to_string() })
+            }
             false => {
                 let detail = match finished.complaint.is_empty() {
                     true => format!("git ended with {}", finished.status),
@@ -240,4 +252,13 @@ impl Mirror {
         self.ssh_configured = true;
         Ok(())
     }
+}
+
+/// Returns whether a fetch from a local repository has failed because that is a partial clone.
+fn lacks_objects(complaint: &str, repository: &Path) -> bool {
+    let directories = ["objects/pack", ".git/objects/pack"].map(|packs| repository.join(packs));
+    let mut packs = directories.iter().flat_map(std::fs::read_dir).flatten().flatten();
+    complaint.contains("promisor remote")
+        || (complaint.contains("corruption")
+            && packs.any(|pack| pack.path().extension().is_some_and(|it| it == "promisor")))
 }

@@ -6,7 +6,8 @@
 use std::fmt;
 use std::path::Path;
 
-use super::encoding::{base64, percent_decoded};
+use percent_encoding::percent_decode_str;
+
 use super::error::GitError;
 use super::mask::{SCHEMES, refused};
 use super::text::escape;
@@ -49,7 +50,7 @@ pub struct GitUrl {
     /// For display.
     shown: String,
     /// `user:password` of an https URL, percent-decoded.
-    userinfo: Option<String>,
+    pub(super) userinfo: Option<String>,
 }
 
 impl GitUrl {
@@ -92,23 +93,6 @@ impl GitUrl {
     pub(crate) fn transport(&self) -> Transport {
         self.transport
     }
-
-    /// Returns the settings (`KEY`, `VALUE`) that pass the user information of an https URL to git.
-    ///
-    /// They go into the environment as `GIT_CONFIG_COUNT` settings, where only the same user can read them.
-    pub(crate) fn settings(&self) -> Vec<(String, String)> {
-        let Some(userinfo) = &self.userinfo else {
-            return Vec::new();
-        };
-        match userinfo.contains(':') {
-            true => {
-                let header = format!("Authorization: Basic {}", base64(userinfo.as_bytes()));
-                vec![(format!("http.{}.extraHeader", self.argument), header)]
-            }
-            // Without a password, the user's credential helpers must find one for this name.
-            false => vec![(format!("credential.{}.username", self.argument), userinfo.clone())],
-        }
-    }
 }
 
 impl fmt::Display for GitUrl {
@@ -121,6 +105,12 @@ impl fmt::Debug for GitUrl {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "GitUrl({:?})", self.shown)
     }
+}
+
+/// Returns percent-encoded text decoded; `None` if that is not UTF-8, or a percent sign begins no byte.
+fn percent_decoded(text: &str) -> Option<String> {
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    (decoded.len() + 2 * text.matches('%').count() == text.len()).then(|| decoded.into_owned())
 }
 
 /// Returns whether git would take `text` for `HELPER::ADDRESS`.
@@ -371,16 +361,13 @@ mod tests {
         // `printf 'me:s@crit' | base64`
         let header = "Authorization: Basic bWU6c0Bjcml0".to_owned();
         assert_eq!(
-            url.settings(),
+            url.settings(false),
             [("http.https://host/trees.git.extraHeader".to_owned(), header)]
         );
         let url = GitUrl::parse("https://token@host/trees.git").unwrap();
         assert_eq!(url.to_string(), "https://***@host/trees.git");
-        let name = (
-            "credential.https://host/trees.git.username".to_owned(),
-            "token".to_owned(),
-        );
-        assert_eq!(url.settings(), [name]);
+        let name = ("credential.https://host.username".to_owned(), "token".to_owned());
+        assert_eq!(url.settings(false), [name]);
     }
 
     /// URLs with a secret, of every kind that people write or mistype: `CANARY` is the secret.

@@ -3,19 +3,19 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use hyper::Uri;
-use hyper::header::HeaderValue;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::Url;
+
+/// What is escaped in a query; slashes stay, so that the paths of znodes can be read.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_');
 
 /// An http or https address. It is shown as its origin: the path may be a secret, as Slack's are.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Address {
-    is_encrypted: bool,
-    /// Without the brackets of IPv6.
-    host: String,
-    port: Option<u16>,
-    /// Path and query; it begins with a slash.
-    target: String,
-}
+pub struct Address(pub(super) Url);
 
 impl Address {
     /// Parses an address, or returns why it is none; the reason doesn't quote it.
@@ -23,84 +23,49 @@ impl Address {
     /// # Errors
     /// Other schemes, a user or password, no host, a fragment.
     pub fn parse(text: &str) -> Result<Address, &'static str> {
-        const EXPECTED: &str = "an address such as https://HOST/PATH is expected";
-        let uri: Uri = text.parse().map_err(|_| EXPECTED)?;
-        let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-            return Err(EXPECTED);
-        };
-        if authority.as_str().contains('@') {
+        // The parser of URLs would take `https:///a` and `https:a` for the host `a`.
+        let has_host = text
+            .split_once("://")
+            .is_some_and(|(_, rest)| !rest.starts_with('/'));
+        let is_plain =
+            |url: &Url| has_host && matches!(url.scheme(), "http" | "https") && url.fragment().is_none();
+        let url = Url::parse(text).ok().filter(is_plain);
+        let url = url.ok_or("an address such as https://HOST/PATH is expected")?;
+        if !url.username().is_empty() || url.password().is_some() {
             return Err("an address has no user and no password");
         }
-        let host = authority.host().trim_matches(['[', ']']);
-        let is_encrypted = match scheme {
-            "https" => true,
-            "http" => false,
-            _ => return Err(EXPECTED),
-        };
-        if host.is_empty() || text.contains('#') {
-            return Err(EXPECTED);
-        }
-        Ok(Address {
-            is_encrypted,
-            host: host.to_owned(),
-            port: authority.port_u16(),
-            target: uri
-                .path_and_query()
-                .map_or("/".to_owned(), |target| target.as_str().to_owned()),
-        })
+        Ok(Address(url))
     }
 
-    /// Returns the address of `path`, which begins with a slash, below this one.
+    /// Returns the address of `path`, which begins with a slash and may have a query, below this one.
     pub fn below(&self, path: &str) -> Address {
-        let base = self.target.split('?').next().unwrap_or_default();
-        Address {
-            target: format!("{}{path}", base.trim_end_matches('/')),
-            ..self.clone()
-        }
+        let (path, query) = path
+            .split_once('?')
+            .map_or((path, None), |(path, query)| (path, Some(query)));
+        let mut url = self.0.clone();
+        url.set_path(&format!("{}{path}", self.0.path().trim_end_matches('/')));
+        url.set_query(query);
+        Address(url)
     }
 
     /// Returns whether nobody on the way can read what is sent there.
     pub fn is_private(&self) -> bool {
-        let is_loopback = |address: IpAddr| address.is_loopback();
-        self.is_encrypted || self.host == "localhost" || self.host.parse().is_ok_and(is_loopback)
+        self.is_encrypted() || self.is_loopback()
     }
 
     pub(super) fn is_encrypted(&self) -> bool {
-        self.is_encrypted
+        self.0.scheme() == "https"
     }
 
-    /// Returns the name or address of the server.
-    pub fn host(&self) -> &str {
-        &self.host
-    }
-
-    /// Returns the port.
-    pub fn port(&self) -> u16 {
-        self.port.unwrap_or(if self.is_encrypted { 443 } else { 80 })
-    }
-
-    pub(super) fn target(&self) -> Uri {
-        // It was a part of an address, or was made of percent-encoded text.
-        self.target.parse().unwrap_or_default()
-    }
-
-    pub(super) fn authority(&self) -> HeaderValue {
-        HeaderValue::from_str(&self.host_and_port()).unwrap_or_else(|_| HeaderValue::from_static(""))
-    }
-
-    fn host_and_port(&self) -> String {
-        let host = match self.host.contains(':') {
-            true => format!("[{}]", self.host),
-            false => self.host.clone(),
-        };
-        self.port.map_or(host.clone(), |port| format!("{host}:{port}"))
+    pub(super) fn is_loopback(&self) -> bool {
+        let host = self.0.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
     }
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.is_encrypted { "https" } else { "http" };
-        write!(formatter, "{scheme}://{}", self.host_and_port())
+        formatter.write_str(&self.0.origin().ascii_serialization())
     }
 }
 
@@ -116,16 +81,7 @@ pub fn with_query(path: &str, parameters: &[(&str, &str)]) -> String {
     let given = parameters.iter().filter(|(_, value)| !value.is_empty());
     for (place, (name, value)) in given.enumerate() {
         address.push(if place == 0 { '?' } else { '&' });
-        address.push_str(name);
-        address.push('=');
-        for byte in value.bytes() {
-            match byte {
-                b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'-' | b'.' | b'_' => {
-                    address.push(byte.into())
-                }
-                _ => address.push_str(&format!("%{byte:02X}")),
-            }
-        }
+        address.push_str(&format!("{name}={}", utf8_percent_encode(value, ESCAPED)));
     }
     address
 }

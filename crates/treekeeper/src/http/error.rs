@@ -1,36 +1,45 @@
 //! What can go wrong with a request.
 
+use std::error::Error;
 use std::io;
 use std::time::Duration;
 
 /// Why there is no answer. `Display` names the origin, never the path.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    #[error("cannot connect to {origin}")]
-    Connect {
-        origin: String,
-        #[source]
-        source: io::Error,
-    },
-    /// TLS could not be agreed on: most often a certificate that is not trusted.
-    #[error("no TLS with {origin}")]
-    Tls {
-        origin: String,
-        #[source]
-        source: io::Error,
-    },
-    /// The certificates of the authorities can't be used.
+    #[error("cannot connect to {origin}: {why}")]
+    Connect { origin: String, why: String },
+    /// The handshake failed, most often for a certificate that is not trusted.
+    #[error("no TLS with {origin}: {why}")]
+    Tls { origin: String, why: String },
+    /// The certificates of the authorities or the address of a proxy cannot be used.
     #[error("{0}")]
-    Authorities(String),
-    /// What came is no answer, or only a part of one.
-    #[error("{origin} broke off")]
-    Broken {
-        origin: String,
-        #[source]
-        source: hyper::Error,
-    },
+    Setup(String),
+    /// The answer is no HTTP, or incomplete.
+    #[error("{origin} broke off: {why}")]
+    Broken { origin: String, why: String },
     #[error("the answer of {0} is too long")]
     TooLong(String),
     #[error("{origin} did not answer within {} s", limit.as_secs())]
     Late { origin: String, limit: Duration },
+}
+
+impl HttpError {
+    /// Returns the error of a request to `origin`, with its innermost cause: the outer ones have the URL.
+    pub(super) fn of(origin: String, error: reqwest::Error) -> HttpError {
+        let error = error.without_url();
+        let mut cause: &(dyn Error + 'static) = &error;
+        while let Some(inner) = match cause.downcast_ref::<io::Error>() {
+            Some(wrapper) => wrapper.get_ref().map(|inner| inner as &dyn Error),
+            None => cause.source(),
+        } {
+            cause = inner;
+        }
+        let why = cause.to_string();
+        match error.is_connect() {
+            true if cause.is::<rustls::Error>() => HttpError::Tls { origin, why },
+            true => HttpError::Connect { origin, why },
+            false => HttpError::Broken { origin, why },
+        }
+    }
 }

@@ -1,30 +1,24 @@
-//! A small HTTP client: one request on one connection, with a limit on everything.
+//! Outgoing HTTP, by `reqwest`, with a limit on everything.
 //!
-//! Floor 3. It follows no redirect: what a request holds is for the server that was configured, and for no other. Errors
-//! name the origin of an address only, since paths and queries may hold secrets.
+//! Floor 3. It follows redirects only within an origin: a request is for the server that was configured, and for no
+//! other. Errors name only the origin of an address, since paths and queries may hold secrets.
 
 mod address;
 mod error;
-mod tls;
 
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::header::{CONNECTION, HOST, HeaderMap, HeaderValue, USER_AGENT};
-use hyper::{Method, Request, Response};
-use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
+use hyper::header::{HeaderMap, LOCATION};
+use hyper::{Method, Response};
+use reqwest::{Certificate, NoProxy, Proxy, redirect};
 
 pub use address::{Address, with_query};
 pub use error::HttpError;
-pub use tls::Authorities;
 
 /// The longest answer that is read.
 const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
+const REDIRECTS_MAX: usize = 5;
 
 /// What is sent, and to whom.
 pub struct Call {
@@ -33,6 +27,15 @@ pub struct Call {
     /// `Host` and `Content-Length` are added.
     pub headers: HeaderMap,
     pub body: Bytes,
+}
+
+/// Who may have signed the certificates of servers.
+#[derive(Clone, Debug)]
+pub enum Authorities {
+    /// Those that the system trusts.
+    System,
+    /// Certificates as PEM text.
+    Pem(String),
 }
 
 /// Sends requests, each on a connection of its own.
@@ -44,7 +47,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Returns a client; the authorities are read when the first https server is called.
+    /// Returns a client; the authorities are read for each request, so that a change counts at once.
     pub fn new(authorities: Authorities, deadline: Duration) -> Client {
         Client {
             authorities,
@@ -67,56 +70,96 @@ impl Client {
     }
 
     async fn attempt(&self, call: Call) -> Result<Response<Bytes>, HttpError> {
-        let address = &call.address;
-        let connected = TcpStream::connect((address.host(), address.port())).await;
-        let stream = connected.map_err(|source| HttpError::Connect {
-            origin: address.to_string(),
-            source,
-        })?;
-        match address.is_encrypted() {
-            true => exchange(self.authorities.encrypt(address, stream).await?, call).await,
-            false => exchange(stream, call).await,
+        let (client, mut url) = (self.client_for(&call.address)?, call.address.0.clone());
+        let failed = |error| HttpError::of(call.address.to_string(), error);
+        let mut redirects = 0..REDIRECTS_MAX;
+        let mut reply = loop {
+            let request = client
+                .request(call.method.clone(), url.clone())
+                .headers(call.headers.clone());
+            let reply = request.body(call.body.clone()).send().await.map_err(failed)?;
+            // 302 and 303 ask for a GET, such as of a login page, whose success would say nothing about a POST.
+            let is_moved = matches!(
+                (reply.status().as_u16(), &call.method),
+                (301 | 307 | 308, _) | (302 | 303, &Method::GET)
+            );
+            let next = reply
+                .headers()
+                .get(LOCATION)
+                .and_then(|next| url.join(next.to_str().ok()?).ok());
+            match next.filter(|next| is_moved && next.origin() == url.origin() && redirects.next().is_some())
+            {
+                Some(next) => url = next,
+                None => break reply,
+            }
+        };
+        let mut body = Vec::new();
+        while let Some(chunk) = reply.chunk().await.map_err(failed)? {
+            if body.len() + chunk.len() > REPLY_BYTES_MAX {
+                return Err(HttpError::TooLong(call.address.to_string()));
+            }
+            body.extend_from_slice(&chunk);
         }
+        Ok(Response::from(reply).map(|_| body.into()))
+    }
+
+    fn client_for(&self, address: &Address) -> Result<reqwest::Client, HttpError> {
+        // An error means that one is installed already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let mut builder = reqwest::Client::builder()
+            // GitHub answers nobody without one.
+            .user_agent("treekeeper")
+            .redirect(redirect::Policy::none())
+            // It is divided among the addresses of a name, so that a silent one leaves time for the next.
+            .connect_timeout(self.deadline / 3)
+            .no_proxy();
+        let mut needs_tls = address.is_encrypted();
+        if let Some((name, url)) = proxy_for(address) {
+            let wrong =
+                |_| HttpError::Setup(format!("{name} in the environment is not the address of a proxy"));
+            let exceptions =
+                variable(&["no_proxy", "NO_PROXY"]).and_then(|(_, list)| NoProxy::from_string(&list));
+            builder = builder.proxy(Proxy::all(&url).map_err(wrong)?.no_proxy(exceptions));
+            needs_tls |= url.starts_with("https:");
+        }
+        builder = match &self.authorities {
+            _ if !needs_tls => builder.tls_certs_only([]),
+            Authorities::System => builder,
+            Authorities::Pem(text) => match Certificate::from_pem_bundle(text.as_bytes()) {
+                Ok(all) if !all.is_empty() => builder.tls_certs_only(all),
+                _ => {
+                    return Err(HttpError::Setup(
+                        "the list of authorities has no certificate".to_owned(),
+                    ));
+                }
+            },
+        };
+        let lacking = |_| {
+            HttpError::Setup(
+                "there is no usable list of certificate authorities; install ca-certificates".to_owned(),
+            )
+        };
+        builder.build().map_err(lacking)
     }
 }
 
-async fn exchange<S>(stream: S, call: Call) -> Result<Response<Bytes>, HttpError>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let origin = call.address.to_string();
-    let broken = |source| HttpError::Broken {
-        origin: origin.clone(),
-        source,
-    };
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    // It ends with this function, however that ends.
-    let mut driving = JoinSet::new();
-    driving.spawn(connection);
-    let reply = sender.send_request(request(call)).await.map_err(broken)?;
-    let (head, body) = reply.into_parts();
-    let body = Limited::new(body, REPLY_BYTES_MAX).collect().await;
-    let body = body.map_err(|error| match error.downcast::<hyper::Error>() {
-        Ok(source) => broken(*source),
-        Err(error) => {
-            debug_assert!(error.is::<LengthLimitError>());
-            HttpError::TooLong(origin.clone())
-        }
-    })?;
-    Ok(Response::from_parts(head, body.to_bytes()))
+/// Returns the variable that names the proxy for an address, and its value, as curl chooses it. Plain HTTP to this machine
+/// takes none: it may carry secrets.
+fn proxy_for(address: &Address) -> Option<(&'static str, String)> {
+    let is_off = variable(&["no_proxy", "NO_PROXY"]).is_some_and(|(_, list)| list.trim() == "*");
+    match (address.is_encrypted(), address.is_loopback()) {
+        _ if is_off => None,
+        (true, _) => variable(&["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]),
+        (false, true) => None,
+        (false, false) => variable(&["http_proxy", "all_proxy", "ALL_PROXY"]),
+    }
 }
 
-fn request(call: Call) -> Request<Full<Bytes>> {
-    let mut request = Request::new(Full::new(call.body));
-    *request.method_mut() = call.method;
-    *request.uri_mut() = call.address.target();
-    let headers = request.headers_mut();
-    *headers = call.headers;
-    headers.insert(HOST, call.address.authority());
-    headers.insert(CONNECTION, HeaderValue::from_static("close"));
-    // GitHub answers nobody without one.
-    headers.insert(USER_AGENT, HeaderValue::from_static("treekeeper"));
-    request
+/// Returns the first of these environment variables that has a value.
+fn variable(names: &[&'static str]) -> Option<(&'static str, String)> {
+    let value =
+        |name: &&'static str| Some((*name, std::env::var(name).ok().filter(|value| !value.is_empty())?));
+    names.iter().find_map(value)
 }
 
 #[cfg(test)]
@@ -180,14 +223,17 @@ mod tests {
     async fn errors_name_the_origin_alone() {
         let (address, _answering) = server("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut");
         let said = get(&address, PATIENT).await.unwrap_err();
-        assert!(said.ends_with("broke off"), "{said}");
+        assert!(said.contains("broke off"), "{said}");
         // Connections to it wait for somebody who takes them.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}/canary", silent.local_addr().unwrap());
         let late = get(&address, Duration::ZERO).await.unwrap_err();
         assert!(late.ends_with("did not answer within 0 s"), "{late}");
         let refused = get("http://127.0.0.1:1/canary", PATIENT).await.unwrap_err();
-        assert_eq!(refused, "cannot connect to http://127.0.0.1:1");
+        assert!(
+            refused.starts_with("cannot connect to http://127.0.0.1:1: Connection refused"),
+            "{refused}"
+        );
         assert!(![said, late].concat().contains("canary"));
     }
 }

@@ -1,12 +1,11 @@
 //! Runs the operator's command: it reads a notification on standard input.
 
-use std::io::ErrorKind;
 use std::time::Duration;
 
 use treekeeper_core::notification::Answer;
 
 use super::sent::Sent;
-use crate::program::{self, ProgramError};
+use crate::program;
 
 /// How long a command may take.
 const COMMAND_MAX: Duration = Duration::from_secs(60);
@@ -14,18 +13,10 @@ const COMMAND_MAX: Duration = Duration::from_secs(60);
 /// Runs a program and returns what its exit code means. What it prints goes nowhere.
 pub(super) async fn run(words: &[String], input: &[u8]) -> Sent {
     let Some(program) = words.first() else {
-        return Sent::new(Answer::Closed, "there is no command");
+        return Sent::new(Answer::Refused, "there is no command");
     };
     let Err(error) = program::run(words, input, COMMAND_MAX).await else {
         return Sent::new(Answer::Taken, "");
     };
-    let never_starts = |error: &ProgramError| {
-        matches!(error, ProgramError::NotStarted(error)
-            if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied))
-    };
-    let answer = match never_starts(&error) {
-        true => Answer::Closed,
-        false => Answer::Later(None),
-    };
-    Sent::new(answer, format!("{program} {error}"))
+    Sent::new(Answer::Later, format!("{program} {error}"))
 }

@@ -1,12 +1,14 @@
 //! The status of a commit as each forge takes it.
 
+use std::time::Duration;
+
 use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use treekeeper_core::model::hex;
-use treekeeper_core::notification::{CommitStatus, Progress};
+use treekeeper_core::notification::{Answer, CommitStatus, Progress};
 
 use crate::app::config::ForgeKey;
 use crate::app::notify::Forge;
@@ -14,6 +16,10 @@ use crate::http::Call;
 
 /// The longest key that Bitbucket takes.
 const KEY_MAX: usize = 40;
+/// The longest name of a status that every forge takes, in characters.
+const CONTEXT_MAX: usize = 255;
+/// How long GitHub wants a client to wait after a rate limit that names no time.
+const GITHUB_PAUSE: Duration = Duration::from_secs(60);
 
 /// Returns the request that sets a status; `cluster` tells the statuses of several clusters apart.
 pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call {
@@ -48,17 +54,18 @@ pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call 
 }
 
 fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
-    let (context, state) = (
-        format!("treekeeper/{cluster}"),
-        state(forge.kind, status.progress),
-    );
+    let context: String = narrow(&format!("treekeeper/{cluster}"))
+        .chars()
+        .take(CONTEXT_MAX)
+        .collect();
+    let (state, text) = (state(forge.kind, status), narrow(&status.text));
     let mut body = match forge.kind {
-        ForgeKey::GitLab => json!({"state": state, "name": context, "description": status.text}),
+        ForgeKey::GitLab => json!({"state": state, "name": context, "description": text}),
         ForgeKey::Bitbucket => {
-            json!({"state": state, "key": key(&context), "name": context, "description": status.text})
+            json!({"state": state, "key": key(&context), "name": context, "description": text})
         }
         ForgeKey::GitHub | ForgeKey::Gitea | ForgeKey::Forgejo => {
-            json!({"state": state, "context": context, "description": status.text})
+            json!({"state": state, "context": context, "description": text})
         }
     };
     let (field, link) = match forge.kind {
@@ -77,22 +84,62 @@ fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
     if let Some(link) = link {
         body[field] = Value::String(link);
     }
+    // Without it, GitLab takes any branch that has the commit.
+    if let (ForgeKey::GitLab, Some(branch)) = (forge.kind, forge.git.followed_branch()) {
+        body["ref"] = Value::String(branch);
+    }
     body
 }
 
-fn state(forge: ForgeKey, progress: Progress) -> &'static str {
-    match (forge, progress) {
+/// Replaces the characters beyond U+FFFF, which GitHub refuses.
+fn narrow(text: &str) -> String {
+    text.replace(|character: char| character.len_utf8() == 4, "\u{fffd}")
+}
+
+/// Returns what a forge means by an error, and how long it then wants no other request.
+pub(super) fn answer(forge: ForgeKey, status: u16, body: &str) -> (Answer, Duration) {
+    let answer = match (forge, status) {
+        (ForgeKey::GitHub, 403 | 429) if status == 429 || body.contains("rate limit") => {
+            return (Answer::Later, GITHUB_PAUSE);
+        }
+        // It has this state already, from a request whose answer was lost or from another replica.
+        (ForgeKey::GitLab, 400) if body.contains("Cannot transition status") => Answer::Taken,
+        // Another update of the commit is in progress.
+        (ForgeKey::GitLab, 409) => Answer::Rejected,
+        (_, 400 | 409 | 422) => Answer::Refused,
+        // Forges also answer so for a commit that they do not have, and GitLab for a protected branch.
+        (_, 404 | 500) | (ForgeKey::GitLab, 403) => Answer::Rejected,
+        _ => Answer::Later,
+    };
+    (answer, Duration::ZERO)
+}
+
+/// Returns whether a forge refuses a status after the one that it took last: at GitLab, `pending` and `running` only
+/// move forward.
+pub(super) fn is_stuck(forge: ForgeKey, last: &CommitStatus, next: &CommitStatus) -> bool {
+    let states = (state(forge, last), state(forge, next));
+    forge == ForgeKey::GitLab
+        && last.commit == next.commit
+        && matches!(
+            states,
+            ("pending" | "running", "pending") | ("running", "running")
+        )
+}
+
+fn state(forge: ForgeKey, status: &CommitStatus) -> &'static str {
+    match (forge, status.progress) {
         (ForgeKey::Bitbucket, Progress::Pending) => "INPROGRESS",
         (ForgeKey::Bitbucket, Progress::Success) => "SUCCESSFUL",
         (ForgeKey::Bitbucket, Progress::Failure) => "FAILED",
         (ForgeKey::Bitbucket, Progress::Overtaken) => "STOPPED",
+        (ForgeKey::GitLab, Progress::Pending) if status.is_deployed => "running",
         (_, Progress::Pending) => "pending",
         (_, Progress::Success) => "success",
         (ForgeKey::GitLab, Progress::Failure) => "failed",
         (ForgeKey::GitLab, Progress::Overtaken) => "canceled",
         (_, Progress::Failure) => "failure",
-        (ForgeKey::GitHub, Progress::Overtaken) => "error",
-        (ForgeKey::Gitea | ForgeKey::Forgejo, Progress::Overtaken) => "warning",
+        // Gitea 1.25 counts `warning` as a success.
+        (_, Progress::Overtaken) => "error",
     }
 }
 

@@ -15,12 +15,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::notification::{Answer, Attempts, Observed, Sink};
+use treekeeper_core::notification::{Answer, Attempts, CommitStatus, Content, Message, Observed, Sink};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::daemon::Condition;
 
-use crate::app::notify::Recipient;
+use crate::app::notify::{Recipient, Way};
 use crate::controller::{Handle, Note, Snapshot};
 use crate::http::{Authorities, Client};
 use crate::progress::NOTE;
@@ -80,10 +80,12 @@ struct Line {
     recipient: Recipient,
     attempts: Attempts,
     is_busy: bool,
+    /// The status that a forge was last sent with success.
+    status: Option<CommitStatus>,
 }
 
-/// What became of the message with this id to the recipient at this place.
-type Delivery = (usize, String, Sent);
+/// What became of a message to the recipient at this place.
+type Delivery = (usize, Message, Sent);
 
 impl Notifier {
     fn new(handle: Handle, audience: Audience) -> Notifier {
@@ -96,6 +98,7 @@ impl Notifier {
             recipient,
             attempts: Attempts::default(),
             is_busy: false,
+            status: None,
         };
         Notifier {
             handle,
@@ -148,7 +151,13 @@ impl Notifier {
     fn pause(&self) -> Duration {
         let now = self.started.elapsed();
         let idle = self.lines.iter().filter(|line| !line.is_busy);
-        let due = idle.filter_map(|line| line.attempts.again_at());
+        let due = idle.flat_map(|line| {
+            let waiting = self
+                .store
+                .iter()
+                .flat_map(|store| store.outbox().waiting(&line.recipient.sink.name));
+            waiting.map(|message| line.attempts.due_at(&message.id))
+        });
         let due = due
             .filter(|at| *at > now)
             .chain((self.store_at > now).then_some(self.store_at));
@@ -171,13 +180,10 @@ impl Notifier {
             Some(store) => store,
             None => Store::open(&self.connection).await?,
         };
-        let open = self
-            .lines
-            .iter()
-            .filter(|line| line.attempts.again_at().is_some());
+        let open = self.lines.iter().filter(|line| line.attempts.is_open());
         let sinks: Vec<Sink> = open.map(|line| line.recipient.sink.clone()).collect();
         let names: Vec<&str> = sinks.iter().map(|sink| sink.name.as_str()).collect();
-        let now = Timestamp::now();
+        let (now, nonce) = (Timestamp::now(), uuid::Uuid::new_v4().simple().to_string());
         let mut lost = 0;
         let changed = store.change(|outbox| {
             for (sink, id) in &self.answered {
@@ -188,7 +194,7 @@ impl Notifier {
             if snapshot.away.is_some() && snapshot.report.state == Condition::Unknown {
                 return;
             }
-            lost = match outbox.observe(&snapshot.report, now, &sinks) {
+            lost = match outbox.observe(&snapshot.report, (now, &nonce), &sinks) {
                 Observed::News { dropped } => dropped,
                 Observed::Nothing => 0,
             };
@@ -202,37 +208,55 @@ impl Notifier {
         Ok(())
     }
 
-    /// Sends the oldest message to everybody who is ready for one.
+    /// Sends the oldest message that is due to everybody who is ready for one.
     fn send(&mut self, sending: &mut JoinSet<Delivery>) {
         let Some(store) = &self.store else {
             return;
         };
         let now = self.started.elapsed();
         for (place, line) in self.lines.iter_mut().enumerate() {
-            let is_due = line.attempts.again_at().is_some_and(|at| at <= now);
-            let next = store.outbox().next(&line.recipient.sink.name);
-            let Some(message) = next.filter(|_| is_due && !line.is_busy).cloned() else {
+            let waiting = || store.outbox().waiting(&line.recipient.sink.name);
+            line.attempts
+                .retain(|id| waiting().any(|message| message.id == id));
+            let next = waiting().find(|message| line.attempts.due_at(&message.id) <= now);
+            let Some(message) = next.filter(|_| line.attempts.is_open() && !line.is_busy).cloned() else {
                 continue;
             };
             line.is_busy = true;
+            if let (Way::Forge(forge), Some(last), Content::Status(next)) =
+                (&line.recipient.way, &line.status, &message.content)
+                && forge::is_stuck(forge.kind, last, next)
+            {
+                let message = Message {
+                    content: Content::Status(last.clone()),
+                    ..message
+                };
+                sending.spawn(async move { (place, message, Sent::new(Answer::Taken, "")) });
+                continue;
+            }
             let (way, cluster) = (line.recipient.way.clone(), self.cluster.clone());
             let client = self.client.clone();
             sending.spawn(async move {
                 let sent = send::send(&way, &message, &cluster, &client).await;
-                (place, message.id, sent)
+                (place, message, sent)
             });
         }
     }
 
-    fn delivered(&mut self, (place, id, sent): Delivery) {
+    fn delivered(&mut self, (place, Message { id, content, .. }, sent): Delivery) {
         let (now, chance) = (self.started.elapsed(), self.chance());
         let Some(line) = self.lines.get_mut(place) else {
             return;
         };
         line.is_busy = false;
-        line.attempts.answered(sent.answer, now, chance);
+        let answer = line
+            .attempts
+            .answered(&id, (sent.answer, sent.asked), now, chance);
+        if let (Answer::Taken, Content::Status(status)) = (answer, content) {
+            line.status = Some(status);
+        }
         let (name, why) = (&line.recipient.sink.name, &sent.why);
-        let outcome = match sent.answer {
+        let outcome = match answer {
             Answer::Taken => "delivered",
             Answer::Refused => {
                 tracing::warn!(target: NOTE, "{name} refuses a notification: {why}");
@@ -246,15 +270,15 @@ impl Notifier {
                 self.handle.note(Note::new(ActivityKind::Notification, text));
                 "disabled"
             }
-            Answer::Later(_) => {
-                if line.attempts.has_begun_to_fail() {
+            Answer::Rejected | Answer::Later => {
+                if line.attempts.has_begun_to_fail(&id) {
                     tracing::warn!(target: NOTE, "{name} can't be notified yet: {why}");
                 }
                 "retried"
             }
         };
         self.handle.measures().notified(name, outcome);
-        if matches!(sent.answer, Answer::Taken | Answer::Refused) {
+        if matches!(answer, Answer::Taken | Answer::Refused) {
             self.answered.push((name.clone(), id));
         }
     }

@@ -4,34 +4,35 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, Mac};
 use hyper::Method;
 use hyper::body::Bytes;
-use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
-use sha2::Sha256;
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use treekeeper_core::model::hmac;
 use treekeeper_core::notification::{Answer, Content, Message, News, Notification, chat_text};
 use treekeeper_core::operation::Timestamp;
 
-use super::sent::Sent;
+use super::sent::{Sent, asked_pause};
 use super::{command, forge};
 use crate::app::notify::Way;
 use crate::http::{Address, Call, Client};
 
 /// Sends a message from `cluster`.
 pub(super) async fn send(way: &Way, message: &Message, cluster: &str, client: &Client) -> Sent {
-    let (call, is_forge) = match (way, &message.content) {
+    let (call, forge) = match (way, &message.content) {
         (Way::Command(words), Content::News(news)) => {
             return command::run(words, &json(message, news, cluster)).await;
         }
         (Way::Post { address, key }, Content::News(news)) => {
             let body = json(message, news, cluster);
-            (post(address, signed(key, &message.id, &body), body.into()), false)
+            (post(address, signed(key, &message.id, &body), body.into()), None)
         }
         (Way::Slack(address), Content::News(news)) => {
             let body = serde_json::json!({"text": chat_text(news, cluster)}).to_string();
-            (post(address, HeaderMap::new(), body.into()), false)
+            (post(address, HeaderMap::new(), body.into()), None)
         }
-        (Way::Forge(forge), Content::Status(status)) => (forge::call(forge, status, cluster), true),
+        (Way::Forge(forge), Content::Status(status)) => {
+            (forge::call(forge, status, cluster), Some(forge.kind))
+        }
         // Of a configuration in which the name was somebody else's.
         _ => return Sent::new(Answer::Refused, "it was for another recipient"),
     };
@@ -39,12 +40,22 @@ pub(super) async fn send(way: &Way, message: &Message, cluster: &str, client: &C
     match client.send(call).await {
         Ok(reply) => {
             let status = reply.status().as_u16();
-            let asked = reply.headers().get(RETRY_AFTER);
-            let asked = asked.and_then(|value| value.to_str().ok()?.parse().ok());
-            let answer = Answer::of_status(status, is_forge, asked.map(Duration::from_secs));
-            Sent::new(answer, format!("{origin} answered {status}"))
+            let asked = asked_pause(&reply, Timestamp::now());
+            let (answer, least) = match (status, forge) {
+                (200..=299, _) => (Answer::Taken, Duration::ZERO),
+                (410, _) => (Answer::Closed, Duration::ZERO),
+                _ if asked.is_some() => (Answer::Later, Duration::ZERO),
+                (_, Some(forge)) => forge::answer(forge, status, &String::from_utf8_lossy(reply.body())),
+                // These may be about this message, or about a secret that is being replaced.
+                (400 | 409 | 413 | 415 | 422, None) => (Answer::Rejected, Duration::ZERO),
+                (_, None) => (Answer::Later, Duration::ZERO),
+            };
+            Sent {
+                asked: asked.unwrap_or(least),
+                ..Sent::new(answer, format!("{origin} answered {status}"))
+            }
         }
-        Err(error) => Sent::new(Answer::Later(None), error.to_string()),
+        Err(error) => Sent::new(Answer::Later, error.to_string()),
     }
 }
 
@@ -63,16 +74,12 @@ fn post(address: &Address, mut headers: HeaderMap, body: Bytes) -> Call {
     }
 }
 
-/// Returns the headers of Standard Webhooks, as GitLab has them.
+/// Returns the headers of Standard Webhooks.
 fn signed(key: &[u8], id: &str, body: &[u8]) -> HeaderMap {
     let time = Timestamp::now().as_second().to_string();
     let mut headers = HeaderMap::new();
-    let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else {
-        return headers;
-    };
-    mac.update(format!("{id}.{time}.").as_bytes());
-    mac.update(body);
-    let signature = format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()));
+    let signature = hmac(key, &[format!("{id}.{time}.").as_bytes(), body].concat());
+    let signature = format!("v1,{}", STANDARD.encode(signature));
     for (name, value) in [
         ("webhook-id", id),
         ("webhook-timestamp", &time),

@@ -7,10 +7,10 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use treekeeper_core::code::Code;
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Failure, Timestamp};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::history::Commits;
@@ -18,6 +18,7 @@ use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::reply::Reply;
 
 use super::form::fields;
+use super::openapi::PathText;
 use super::{Site, answer};
 use crate::app::znode_path::{live_path, znode_path};
 use crate::app::{Kind, Problem};
@@ -63,17 +64,25 @@ pub(super) async fn activity(State(site): State<Arc<Site>>) -> Response {
 }
 
 /// Which commit is planned, and how that is answered.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct Planned {
+    /// Plans a rollback to this commit instead.
     back_to: Option<String>,
+    /// Plans the restore of this backup instead.
     restore: Option<u64>,
+    /// Of a restore: only these znodes and those below them.
+    #[serde(skip)]
+    #[schemars(!skip, default, with = "Vec<PathText>")]
+    path: Vec<String>,
+    /// Adds the text that the command prints.
     #[serde(default)]
     text: bool,
 }
 
 /// Whether an answer also has the text that the command prints.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct Form {
+    /// Adds the text that the command prints.
     #[serde(default)]
     text: bool,
 }
@@ -86,7 +95,7 @@ pub(super) async fn plan(
     RawQuery(query): RawQuery,
     planned: Result<Query<Planned>, QueryRejection>,
 ) -> Response {
-    let Ok(Query(planned)) = planned else {
+    let Ok(Query(mut planned)) = planned else {
         return unclear(
             "`back_to` names a commit, `restore` the number of a backup, and `text` is true or false",
         );
@@ -94,10 +103,12 @@ pub(super) async fn plan(
     let Some(number) = planned.restore else {
         return ask_with(&site, site.plan_of(planned.back_to), planned.text).await;
     };
-    let paths = fields(&query.unwrap_or_default())
-        .into_iter()
-        .filter(|(name, _)| name == "path");
-    match paths.map(|(_, path)| znode_path(&path)).collect() {
+    // `Query` reads no parameter that is repeated.
+    let fields = fields(&query.unwrap_or_default()).into_iter();
+    planned
+        .path
+        .extend(fields.filter(|(name, _)| name == "path").map(|(_, path)| path));
+    match planned.path.iter().map(|path| znode_path(path)).collect() {
         Ok(paths) => ask_with(&site, Question::Restore(number, paths), planned.text).await,
         Err(problem) => answer::problem(&problem),
     }
@@ -125,56 +136,91 @@ pub(super) async fn deployment(
     }
 }
 
-/// Which znode is meant, and after which of its children a page begins.
-#[derive(Deserialize)]
+/// Which znode is meant.
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct Place {
+    /// The znode.
+    #[schemars(with = "PathText")]
     path: String,
+}
+
+/// Which children of a znode are meant.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Page {
+    #[serde(flatten)]
+    place: Place,
+    /// Only children whose names come after this one.
     #[serde(default)]
     after: String,
+}
+
+/// Whose origin is asked for.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Blamed {
+    #[serde(flatten)]
+    place: Place,
+    /// One property.
     key: Option<String>,
+    /// Uses the files of this commit instead of the deployed one.
     revision: Option<String>,
+    /// Adds the text that the command prints.
     #[serde(default)]
     text: bool,
 }
 
-type AskedPlace = Result<Query<Place>, QueryRejection>;
+type Asked<T> = Result<Query<T>, QueryRejection>;
 
 /// Returns a page of the children of a znode.
-pub(super) async fn level(State(site): State<Arc<Site>>, place: AskedPlace) -> Response {
-    ask_about(&site, place, |path, place| Question::Level(path, place.after)).await
-}
-
-/// Returns a znode.
-pub(super) async fn znode(State(site): State<Arc<Site>>, place: AskedPlace) -> Response {
-    ask_about(&site, place, |path, _| Question::Znode(path)).await
-}
-
-async fn ask_about(
-    site: &Site,
-    place: AskedPlace,
-    question: impl FnOnce(ZnodePath, Place) -> Question,
-) -> Response {
-    let Ok(Query(place)) = place else {
-        return unclear("`path` names the znode");
-    };
-    let has_text = place.text;
-    match live_path(&place.path) {
-        Ok(path) => ask_with(site, question(path, place), has_text).await,
-        Err(problem) => answer::problem(&problem),
-    }
-}
-
-/// Returns where a znode comes from.
-pub(super) async fn blame(State(site): State<Arc<Site>>, place: AskedPlace) -> Response {
-    ask_about(&site, place, |path, Place { key, revision, .. }| {
-        Question::Blame { path, key, revision }
+pub(super) async fn level(State(site): State<Arc<Site>>, page: Asked<Page>) -> Response {
+    ask_about(&site, page, |page| {
+        Ok((Question::Level(live_path(&page.place.path)?, page.after), false))
     })
     .await
 }
 
+/// Returns a znode.
+pub(super) async fn znode(State(site): State<Arc<Site>>, place: Asked<Place>) -> Response {
+    ask_about(&site, place, |place| {
+        Ok((Question::Znode(live_path(&place.path)?), false))
+    })
+    .await
+}
+
+/// Returns where a znode comes from.
+pub(super) async fn blame(State(site): State<Arc<Site>>, blamed: Asked<Blamed>) -> Response {
+    ask_about(
+        &site,
+        blamed,
+        |Blamed {
+             place,
+             key,
+             revision,
+             text,
+         }| {
+            let path = live_path(&place.path)?;
+            Ok((Question::Blame { path, key, revision }, text))
+        },
+    )
+    .await
+}
+
+async fn ask_about<T>(
+    site: &Site,
+    asked: Asked<T>,
+    question: impl FnOnce(T) -> Result<(Question, bool), Problem>,
+) -> Response {
+    match asked.map(|Query(asked)| question(asked)) {
+        Ok(Ok((question, has_text))) => ask_with(site, question, has_text).await,
+        Ok(Err(problem)) => answer::problem(&problem),
+        Err(_) => unclear("`path` names the znode"),
+    }
+}
+
 /// What is searched.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 pub(super) struct Wanted {
+    /// The text; its case does not matter.
+    #[schemars(length(min = 1))]
     text: String,
 }
 
@@ -274,19 +320,22 @@ fn with_text(report: impl Serialize, text: Option<String>) -> Response {
 }
 
 /// A report, and the text that the command prints for it.
-#[derive(Serialize)]
-struct WithText<T> {
+#[derive(Serialize, JsonSchema)]
+pub(super) struct WithText<T> {
     #[serde(flatten)]
     report: T,
     #[serde(skip_serializing_if = "Option::is_none")]
+    /// The text that the command prints; only from the API, with text=true.
     text: Option<String>,
 }
 
 /// A report of deployments, and what git knows of their commits, which a command does not ask.
-#[derive(Serialize)]
-struct WithCommits<'a, T> {
+#[derive(Serialize, JsonSchema)]
+pub(super) struct WithCommits<'a, T> {
     #[serde(flatten)]
     report: &'a T,
+    /// Only from the API.
+    #[schemars(with = "Commits", skip_serializing_if = "Commits::is_empty")]
     commits: &'a Commits,
 }
 

@@ -4,10 +4,14 @@ use std::net::SocketAddr;
 
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderName, Uri};
+use sha2::{Digest, Sha256};
+use treekeeper_core::model::hex;
 
-/// The cookie of a session. A browser takes one of this name from this very host only, and over TLS, or from this
+/// Begins the names of login cookies. A browser takes one of this name from this very host only, and over TLS, or from this
 /// machine.
 const COOKIE_NAME: &str = "__Host-treekeeper";
+/// How many of them are tried.
+const COOKIES_MAX: usize = 32;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
@@ -46,22 +50,25 @@ pub(super) fn is_from_here(headers: &HeaderMap, host: &str) -> bool {
     origin.is_some_and(|origin| origin.eq_ignore_ascii_case(host))
 }
 
-/// Returns what the cookie of a session says.
-pub(super) fn session(headers: &HeaderMap) -> Option<&str> {
-    let lines = headers
-        .get_all(COOKIE)
-        .iter()
-        .filter_map(|line| line.to_str().ok());
-    let mut pairs = lines.flat_map(|line| line.split(';'));
-    pairs.find_map(|pair| {
-        let (name, value) = pair.trim().split_once('=')?;
-        (name == COOKIE_NAME).then_some(value)
-    })
+/// Returns the values of the login cookies. Browsers also send those of other daemons on the same host.
+pub(super) fn sessions(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let lines = headers.get_all(COOKIE).iter();
+    let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    let ours = pairs.filter_map(|pair| {
+        std::str::from_utf8(pair)
+            .ok()?
+            .trim()
+            .strip_prefix(COOKIE_NAME)?
+            .split_once('=')
+    });
+    ours.map(|(_, value)| value).take(COOKIES_MAX)
 }
 
-/// Returns the header that sets the cookie of a session; 0 seconds end it.
-pub(super) fn cookie(session: &str, seconds: u64) -> String {
-    format!("{COOKIE_NAME}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
+/// Returns the header that sets a login cookie; 0 seconds end it. Browsers keep cookies by host name alone, so `site`
+/// tells daemons apart.
+pub(super) fn cookie(site: &str, session: &str, seconds: u64) -> String {
+    let site = hex(&Sha256::digest(site)[..4]);
+    format!("{COOKIE_NAME}-{site}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
 }
 
 /// Returns the value of a header that there is once, as text.
@@ -152,10 +159,10 @@ mod tests {
 
     #[test]
     fn the_cookie_is_found_among_others() {
-        let found = |line: &str| session(&headers(&[("cookie", line)])).map(str::to_owned);
+        let found = |line: &str| sessions(&headers(&[("cookie", line)])).next().map(str::to_owned);
         assert_eq!(found("a=b; __Host-treekeeper=x=y; c"), Some("x=y".to_owned()));
         assert_eq!(found("treekeeper=x; a__Host-treekeeper=y"), None);
-        let set = cookie("x", 60);
+        let set = cookie("site", "x", 60);
         assert_eq!(found(set.split(';').next().unwrap()), Some("x".to_owned()));
     }
 }

@@ -4,9 +4,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, watch};
@@ -18,8 +18,8 @@ use crate::controller::{Changes, Topic};
 pub(super) const STREAMS_MAX: usize = 256;
 /// How often a silent stream says that it is there, so that no proxy closes it.
 const PAUSE_MAX: Duration = Duration::from_secs(15);
-/// What a browser reads first: how long it waits before it connects again.
-const GREETING: &str = "retry: 3000\n\n";
+/// How long a browser waits before it connects again.
+const RETRY: Duration = Duration::from_secs(3);
 
 /// One reader of the stream.
 struct Listener {
@@ -53,19 +53,18 @@ pub(super) async fn events(State(site): State<Arc<Site>>, headers: HeaderMap) ->
         _place: place,
     };
     let news = stream::unfold(listener, async |mut listener| {
-        let text = listener.next().await?;
-        Some((Ok::<_, Infallible>(Bytes::from(text)), listener))
+        Some((Ok::<_, Infallible>(listener.next().await?), listener))
     });
-    let kind = [(header::CONTENT_TYPE, "text/event-stream")];
-    (kind, Body::from_stream(news)).into_response()
+    // Without this header, nginx holds events back until its buffer is full.
+    ([("x-accel-buffering", "no")], Sse::new(news)).into_response()
 }
 
 impl Listener {
     /// Returns what to send next; `None` ends the stream, so that whoever reads it shows a token again.
-    async fn next(&mut self) -> Option<String> {
+    async fn next(&mut self) -> Option<Event> {
         if !self.is_greeted {
             self.is_greeted = true;
-            return Some(GREETING.to_owned());
+            return Some(Event::default().retry(RETRY));
         }
         loop {
             let (generation, topics) = {
@@ -79,19 +78,16 @@ impl Listener {
             tokio::select! {
                 changed = self.changes.changed() => changed.ok()?,
                 _ = self.reception.changed() => return None,
-                () = tokio::time::sleep(PAUSE_MAX) => return Some(":\n\n".to_owned()),
+                () = tokio::time::sleep(PAUSE_MAX) => return Some(Event::default().comment("")),
             }
         }
     }
 }
 
-fn event(generation: u64, topics: &[Topic]) -> String {
-    let names: Vec<String> = topics
-        .iter()
-        .map(|topic| format!("\"{}\"", topic.as_str()))
-        .collect();
-    format!(
-        "id: {generation}\nevent: changed\ndata: [{}]\n\n",
-        names.join(",")
-    )
+fn event(generation: u64, topics: &[Topic]) -> Event {
+    let names: serde_json::Value = topics.iter().map(|topic| topic.as_str()).collect();
+    Event::default()
+        .id(generation.to_string())
+        .event("changed")
+        .data(names.to_string())
 }

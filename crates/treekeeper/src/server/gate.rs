@@ -12,11 +12,14 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
-use treekeeper_core::access::{Action, Denial, Holder, TokenHash, judge};
+use treekeeper_core::access::{Action, Denial, Holder, PREFIX, TokenHash, judge};
 use treekeeper_core::model::remedy::Again;
+use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::Command;
 use treekeeper_core::report::remedies::sentence;
 
+use super::hook::{self, Refusal};
+use super::sessions::{self, Login};
 use super::{Site, answer, browser};
 
 /// The largest body of a request.
@@ -74,11 +77,13 @@ pub(super) async fn admit(
         return answer::too_many("too many requests", 1);
     }
     request.extensions_mut().insert(caller.clone());
+    let away = || site.handle.snapshot().away;
+    if admits == Admits::Signers {
+        // The route verifies a large body while it arrives.
+        return contained(next.run(request), hook::BODY_MAX, away).await;
+    }
     let mut response = match with_body(request).await {
-        Ok(request) => {
-            let away = || site.handle.snapshot().away;
-            contained(next.run(request), ANSWER_MAX, away).await
-        }
+        Ok(request) => contained(next.run(request), ANSWER_MAX, away).await,
         Err(refused) => refused,
     };
     if matches!(admits, Admits::Readers | Admits::Form(_) | Admits::May(_)) {
@@ -99,6 +104,9 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
     let host = browser::host(request.uri(), headers).unwrap_or_default();
     let is_ours = browser::is_ours(host, site.address, &site.reception.borrow().hosts);
     if !matches!(admits, Admits::Everybody | Admits::Metrics) && !is_ours {
+        if admits == Admits::Signers {
+            site.log_refusal(Refusal::OtherHost);
+        }
         let hint = "`hosts` in [serve] lists the names of this server";
         let refused = answer::refusal(
             StatusCode::MISDIRECTED_REQUEST,
@@ -144,15 +152,24 @@ enum Shown {
     Cookie(TokenHash),
 }
 
+/// A proxy with its own authentication may add an `Authorization` header, which then counts for nothing.
 fn shown(site: &Site, headers: &HeaderMap) -> Shown {
-    if let Some(line) = headers.get(header::AUTHORIZATION) {
-        return Shown::Token(TokenHash::of(bearer(line).unwrap_or_default()));
+    let token = headers.get(header::AUTHORIZATION).and_then(bearer);
+    let is_ours = |token: &&str| {
+        token.starts_with(PREFIX)
+            || site
+                .reception
+                .borrow()
+                .tokens
+                .holder(&TokenHash::of(token))
+                .is_some()
+    };
+    if let Some(token) = token.filter(is_ours) {
+        return Shown::Token(TokenHash::of(token));
     }
-    let session = browser::session(headers);
-    match session.and_then(|session| site.sessions.token(session, Instant::now())) {
-        Some(token) => Shown::Cookie(token),
-        None => Shown::Nothing,
-    }
+    site.logins(headers)
+        .first()
+        .map_or(Shown::Nothing, |login| Shown::Cookie(login.token))
 }
 
 fn bearer(line: &HeaderValue) -> Option<&str> {
@@ -183,6 +200,16 @@ fn permitted(site: &Site, shown: &Shown, action: Action) -> Result<Option<Holder
 }
 
 impl Site {
+    /// Returns the valid logins among the cookies of a request.
+    pub(super) fn logins(&self, headers: &HeaderMap) -> Vec<Login> {
+        let (reception, now) = (self.reception.borrow(), Timestamp::now().as_second());
+        let logins =
+            browser::sessions(headers).filter_map(|cookie| sessions::open(cookie, &reception.tokens, now));
+        logins
+            .filter(|login| !self.handle.is_logged_out(&login.id))
+            .collect()
+    }
+
     /// Counts a wrong token, and returns whether the peer may try another one soon.
     pub(super) fn forgives(&self, peer: IpAddr) -> bool {
         self.mistakes.allows(peer, Instant::now())

@@ -1,19 +1,21 @@
 //! Where a browser shows a token, and gets a cookie for it.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use askama::Template;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
+use futures_util::future::join_all;
 use treekeeper_core::access::TokenHash;
+use treekeeper_core::operation::Timestamp;
 
 use super::gate::Peer;
 use super::pages::{Frame, show};
-use super::sessions::SESSION_MAX;
-use super::{Site, browser};
+use super::prefix::Prefix;
+use super::sessions::{self, SESSION_MAX};
+use super::{Site, browser, form};
 
 /// The page at `/login`.
 #[derive(Template)]
@@ -35,12 +37,23 @@ pub(super) async fn ask(State(site): State<Arc<Site>>) -> Response {
 pub(super) async fn begin(
     State(site): State<Arc<Site>>,
     Extension(Peer(peer)): Extension<Peer>,
-    form: String,
+    Extension(prefix): Extension<Prefix>,
+    headers: HeaderMap,
+    body: String,
 ) -> Response {
-    let token = form.split('&').find_map(|field| field.strip_prefix("token="));
+    let fields = form::fields(&body);
     // Blanks around it were copied with it.
-    let token = TokenHash::of(token.unwrap_or_default().trim_matches('+'));
-    if site.reception.borrow().tokens.holder(&token).is_none() {
+    let token = fields
+        .iter()
+        .find(|(name, _)| name == "token")
+        .map_or("", |(_, token)| token.trim());
+    if site
+        .reception
+        .borrow()
+        .tokens
+        .holder(&TokenHash::of(token))
+        .is_none()
+    {
         return match site.forgives(peer) {
             true => page(&site, StatusCode::UNAUTHORIZED, "Nobody has this token."),
             false => page(
@@ -50,18 +63,41 @@ pub(super) async fn begin(
             ),
         };
     }
-    let session = site.sessions.begin(token, Instant::now());
-    let cookie = browser::cookie(&session, SESSION_MAX.as_secs());
+    let Some(session) = sessions::seal(token, Timestamp::now().as_second()) else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    let cookie = browser::cookie(
+        &identity(&site, &headers, &prefix),
+        &session,
+        SESSION_MAX.as_secs(),
+    );
     ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response()
 }
 
 /// Ends the session of a browser.
-pub(super) async fn end(State(site): State<Arc<Site>>, headers: HeaderMap) -> Response {
-    if let Some(session) = browser::session(&headers) {
-        site.sessions.end(session);
-    }
-    let cookie = browser::cookie("", 0);
+pub(super) async fn end(
+    State(site): State<Arc<Site>>,
+    Extension(prefix): Extension<Prefix>,
+    headers: HeaderMap,
+) -> Response {
+    join_all(
+        site.logins(&headers)
+            .into_iter()
+            .map(|login| site.handle.log_out(login.id)),
+    )
+    .await;
+    let cookie = browser::cookie(&identity(&site, &headers, &prefix), "", 0);
     ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
+}
+
+/// Returns what tells this daemon from others that a browser reaches by the same host name.
+fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> String {
+    format!(
+        "{:?}{} {}",
+        headers.get(header::HOST),
+        prefix.0,
+        site.reception.borrow().cluster
+    )
 }
 
 fn page(site: &Site, status: StatusCode, wrong: &'static str) -> Response {

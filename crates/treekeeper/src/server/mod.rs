@@ -21,6 +21,7 @@ mod operations;
 mod orders;
 mod pages;
 mod patient;
+mod prefix;
 mod routes;
 mod sessions;
 mod tls;
@@ -47,17 +48,18 @@ use gate::Peer;
 use limits::Limiter;
 use metrics::Requests;
 use patient::Patient;
-use sessions::Sessions;
 
 pub use hook::{Followed, HookRules, HookSecrets, Hooks};
+#[cfg(test)]
+pub(crate) use operations::answers;
 pub use tls::{Tls, TlsFault};
 
 /// How long a client may take to send its request's head.
 const HEAD_MAX: Duration = Duration::from_secs(5);
 /// How long a client may leave an answer unread.
 const UNREAD_MAX: Duration = Duration::from_secs(10);
-/// The largest request's head.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// The largest head of a request: proxies with single sign-on add large cookies and tokens.
+const HEAD_BYTES_MAX: usize = 32 * 1024;
 
 /// Requests of one peer within a second.
 const REQUESTS_MAX: u32 = 64;
@@ -73,6 +75,8 @@ pub struct Reception {
     pub tokens: Tokens,
     /// Names of this server, beside its address.
     pub hosts: Vec<String>,
+    /// The path below which a proxy shows it; empty for none.
+    pub base_path: String,
     /// Whether everybody may read the metrics.
     pub has_open_metrics: bool,
     /// The certificate; without one, plain HTTP.
@@ -87,7 +91,6 @@ pub struct Site {
     hooks: Hooks,
     address: SocketAddr,
     reception: watch::Receiver<Reception>,
-    sessions: Sessions,
     streams: Arc<Semaphore>,
     /// How requests were answered.
     answered: Requests,
@@ -108,7 +111,6 @@ impl Site {
             hooks,
             address,
             reception,
-            sessions: Sessions::default(),
             streams: Arc::new(Semaphore::new(events::STREAMS_MAX)),
             answered: Requests::default(),
             requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),

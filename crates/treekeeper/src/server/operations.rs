@@ -1,361 +1,187 @@
-//! The operations of the API, from which its OpenAPI document is made.
+//! The operations of the API. Each is one entry, which both routes its requests and describes it in OpenAPI.
 
+use std::sync::{Arc, LazyLock};
+
+use axum::handler::Handler;
+use axum::http::StatusCode;
+use axum::response::Response;
+use axum::routing::{MethodRouter, get, post};
+use schemars::JsonSchema;
+use serde_json::{Map, Value};
 use treekeeper_core::access::Action;
+use treekeeper_core::report::activity::ActivityReport;
+use treekeeper_core::report::audit::{ActionReport, AuditReport};
+use treekeeper_core::report::blame::BlameReport;
+use treekeeper_core::report::daemon::DaemonReport;
+use treekeeper_core::report::ending::Ending;
+use treekeeper_core::report::history::{HistoryReport, KnownDeployment};
+use treekeeper_core::report::hosts::HostsReport;
+use treekeeper_core::report::reply::{Messages, Nothing, Reply};
+use treekeeper_core::report::shapes::{Maybe, WithPlan, WithProperties};
+use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
 
-/// One thing that the API does.
-pub(super) struct Operation {
-    pub(super) method: &'static str,
-    pub(super) path: &'static str,
-    pub(super) action: Action,
-    pub(super) summary: &'static str,
-    pub(super) parameters: &'static [Parameter],
-    /// The properties of the body of an order, besides its reason.
-    pub(super) body: &'static [Parameter],
-    /// What its properties need of each other, as a schema; empty for nothing.
-    pub(super) rules: &'static str,
-    /// The schema of the answer; none for a stream of events.
-    pub(super) answer: &'static str,
+use super::api::{self, Form, WithCommits, WithText};
+use super::openapi::{Operation, document};
+use super::{Site, answer, events, orders};
+
+/// An operation, and what answers it.
+type Entry = (Operation, MethodRouter<Arc<Site>>);
+
+type Plan = WithText<WithPlan<Ending>>;
+type Ordered = Reply<Maybe<ActionReport<'static>, Messages>>;
+type Error = Reply<Maybe<Messages, ActionReport<'static>>>;
+
+static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
+    let operations: Vec<Operation> = entries().map(|(operation, _)| operation).collect();
+    document(&operations, Error::json_schema)
+});
+
+/// The parameters of one deployment.
+#[derive(JsonSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+struct Numbered {
+    /// As the history lists it.
+    number: u64,
+    #[serde(flatten)]
+    form: Form,
 }
 
-/// Something that a request may name.
-pub(super) struct Parameter {
-    pub(super) name: &'static str,
-    pub(super) is_required: bool,
-    pub(super) about: &'static str,
-    pub(super) kind: Kind,
+/// The parameter of one action.
+#[derive(JsonSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+struct Identified {
+    /// As the answer to the action has it.
+    #[schemars(length(min = 1))]
+    id: String,
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum Kind {
-    Text,
-    /// Not empty.
-    Word,
-    Reason,
-    Number,
-    Flag,
-    Path,
-    Paths,
-    Time,
-    OneOf(&'static [&'static str]),
+/// Returns every operation of the API.
+pub(super) fn entries() -> impl Iterator<Item = Entry> {
+    readings().into_iter().chain(actions())
 }
 
-const fn needed(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
-    Parameter {
-        name,
-        is_required: true,
-        about,
-        kind,
-    }
+/// Returns the types of the API's answers, by their names in docs/schema.
+#[cfg(test)]
+pub(crate) fn answers() -> impl Iterator<Item = (&'static str, super::openapi::Shape)> {
+    let error: super::openapi::Shape = Error::json_schema;
+    entries()
+        .filter_map(|(operation, _)| operation.answer)
+        .chain([("error", error)])
 }
 
-pub(super) const fn optional(name: &'static str, kind: Kind, about: &'static str) -> Parameter {
-    Parameter {
-        name,
-        is_required: false,
-        about,
-        kind,
-    }
+#[rustfmt::skip]
+fn readings() -> Vec<Entry> {
+    let mut events = reading::<Nothing, Nothing, _>("/api/v1/events", "", events::events,
+        "Server-sent events with the names of what has changed; Last-Event-ID resumes them");
+    events.0.answer = None;
+    vec![
+        reading::<Nothing, DaemonReport, _>("/api/v1/status", "serve-status", api::status,
+            "The state of the cluster"),
+        reading::<api::Planned, Plan, _>("/api/v1/plan", "plan", api::plan,
+            "What a sync of the newest commit would do"),
+        reading::<Form, Plan, _>("/api/v1/drift", "plan", api::drift,
+            "What others have changed since the deployed commit"),
+        reading::<Form, Reply<WithText<HostsReport>>, _>("/api/v1/hosts", "hosts", api::hosts,
+            "The hosts and their versions"),
+        reading::<Form, Reply<WithText<WithCommits<HistoryReport>>>, _>("/api/v1/history", "history", api::history,
+            "The last deployments, newest first"),
+        reading::<Numbered, Reply<WithText<WithPlan<WithCommits<KnownDeployment>>>>, _>(
+            "/api/v1/history/{number}", "history-show", api::deployment,
+            "What one deployment changed"),
+        reading::<api::Page, Reply<LevelReport>, _>("/api/v1/tree", "serve-tree", api::level,
+            "The children of a znode, up to 200"),
+        reading::<api::Place, Reply<WithProperties<ZnodeReport>>, _>("/api/v1/znode", "serve-znode", api::znode,
+            "A znode, its secrets masked"),
+        reading::<api::Blamed, Reply<WithText<BlameReport>>, _>("/api/v1/blame", "blame", api::blame,
+            "Where a znode comes from: file, line, commit, deployment"),
+        reading::<api::Wanted, Reply<SearchReport>, _>("/api/v1/search", "serve-search", api::search,
+            "The managed znodes whose path or properties have a text in them, up to 200"),
+        reading::<Nothing, Reply<ActivityReport>, _>("/api/v1/activity", "serve-activity", api::activity,
+            "The last 500 things that happened"),
+        reading::<Nothing, Reply<AuditReport>, _>("/api/v1/audit", "audit", api::audit,
+            "The audit log: the last 1,000 actions"),
+        reading::<Identified, Ordered, _>("/api/v1/actions/{id}", "serve-order", api::action,
+            "An action and its outcome"),
+        reading::<Nothing, Map<String, Value>, _>("/api/v1/openapi.json", "openapi", openapi,
+            "This description"),
+        events,
+    ]
 }
 
-const fn reading(
+#[rustfmt::skip]
+fn actions() -> Vec<Entry> {
+    vec![
+        action::<orders::Sync, _>("/api/v1/sync", Action::Sync, orders::sync, "Deploy the newest commit"),
+        action::<orders::Plain, _>("/api/v1/stop", Action::Stop, orders::stop, "Raise ALL STOP"),
+        action::<orders::Resume, _>("/api/v1/resume", Action::Resume, orders::resume,
+            "End a stop or a pause of the hosts"),
+        action::<orders::Pause, _>("/api/v1/pause", Action::Pause, orders::pause, "Hold the hosts, healing or syncs"),
+        action::<orders::Rollback, _>("/api/v1/rollback", Action::Rollback, orders::rollback,
+            "Go back to an earlier commit, and pin the cluster there"),
+        action::<orders::Plain, _>("/api/v1/unpin", Action::Unpin, orders::unpin, "Lift a pin"),
+        action::<orders::Plain, _>("/api/v1/abort", Action::Abort, orders::abort, "End the operation that runs now"),
+        action::<orders::Heal, _>("/api/v1/heal", Action::Heal, orders::heal,
+            "Revert changes of others now, also those that came back after every heal"),
+        action::<orders::Restore, _>("/api/v1/restore", Action::Restore, orders::restore,
+            "Restore the znodes of a backup"),
+        action::<orders::Drain, _>("/api/v1/drain", Action::Drain, orders::drain, "Take a host out of service"),
+        action::<orders::RemoveHost, _>("/api/v1/remove-host", Action::Drain, orders::remove_host,
+            "Forget a host that is gone for good"),
+    ]
+}
+
+fn reading<Query: JsonSchema, Answer: JsonSchema, T: 'static>(
     path: &'static str,
     answer: &'static str,
+    handler: impl Handler<T, Arc<Site>>,
     summary: &'static str,
-    parameters: &'static [Parameter],
-) -> Operation {
-    Operation {
-        method: "get",
+) -> Entry {
+    let operation = Operation {
         path,
         action: Action::Read,
         summary,
-        parameters,
-        body: &[],
-        rules: "",
-        answer,
-    }
+        request: Query::json_schema,
+        answer: Some((answer, Answer::json_schema)),
+    };
+    (operation, get(handler))
 }
 
-const fn order(
+fn action<Body: JsonSchema, T: 'static>(
     path: &'static str,
     action: Action,
+    handler: impl Handler<T, Arc<Site>>,
     summary: &'static str,
-    body: &'static [Parameter],
-) -> Operation {
-    Operation {
-        method: "post",
+) -> Entry {
+    let operation = Operation {
         path,
         action,
         summary,
-        parameters: &[],
-        body,
-        rules: "",
-        answer: "serve-order",
-    }
+        request: Body::json_schema,
+        answer: Some(("serve-order", Ordered::json_schema)),
+    };
+    (operation, post(handler))
 }
 
-/// A pause of the hosts has no end, and the others have one.
-const PAUSES: &str = r#"{"oneOf": [
-    {"properties": {"what": {"const": "hosts"}, "path": {"type": "null"}, "until": {"type": "null"}}},
-    {"properties": {"what": {"const": "heal"}, "until": {"type": "string"}}, "required": ["until"]},
-    {"properties": {"what": {"const": "sync"}, "path": {"type": "null"}, "until": {"type": "string"}},
-     "required": ["until"]}
-]}"#;
+async fn openapi() -> Response {
+    answer::json(StatusCode::OK, &*DOCUMENT)
+}
 
-const FORCE: Parameter = optional(
-    "force",
-    Kind::Flag,
-    "Overrides ALL STOP and hosts that have not converged; needs the role admin",
-);
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-const NO_BACKUP: Parameter = optional(
-    "no_backup",
-    Kind::Flag,
-    "Overwrites drift without a backup; needs the role admin",
-);
-
-const COMMIT: Parameter = optional(
-    "commit",
-    Kind::Text,
-    "The full id of the reviewed commit; any other is refused",
-);
-const TEXT: Parameter = optional("text", Kind::Flag, "Add the text that the command prints");
-const HOST: Parameter = needed("host", Kind::Word, "The name of the host's znode");
-const ALLOW_DELETE: Parameter = optional(
-    "allow_delete",
-    Kind::Number,
-    "Allows this many deletions; needs the role admin",
-);
-const PRUNE_ROOTS: Parameter = optional(
-    "prune_roots",
-    Kind::Flag,
-    "As --prune-roots; needs the role admin",
-);
-const ON_DRIFT: Parameter = optional(
-    "on_drift",
-    Kind::OneOf(&["overwrite", "keep", "refuse"]),
-    "As --on-drift; needs the role admin",
-);
-const LOCK_WAIT: Parameter = optional(
-    "lock_wait_ms",
-    Kind::Number,
-    "How long to wait for the lock, at most an hour",
-);
-
-/// Everything that the API does.
-pub(super) const OPERATIONS: &[Operation] = &[
-    reading("/api/v1/status", "serve-status", "The state of the cluster", &[]),
-    reading(
-        "/api/v1/plan",
-        "plan",
-        "What a sync of the newest commit would do",
-        &[
-            optional("back_to", Kind::Text, "Plan a rollback to this commit instead"),
-            optional("restore", Kind::Number, "Plan the restore of this backup instead"),
-            optional(
-                "path",
-                Kind::Paths,
-                "Of a restore: only these znodes and those below them",
-            ),
-            TEXT,
-        ],
-    ),
-    reading(
-        "/api/v1/drift",
-        "plan",
-        "What others have changed since the deployed commit",
-        &[TEXT],
-    ),
-    reading("/api/v1/hosts", "hosts", "The hosts and their versions", &[TEXT]),
-    reading(
-        "/api/v1/history",
-        "history",
-        "The last deployments, newest first",
-        &[TEXT],
-    ),
-    reading(
-        "/api/v1/history/{number}",
-        "history-show",
-        "What one deployment changed",
-        &[needed("number", Kind::Number, "As the history lists it"), TEXT],
-    ),
-    reading(
-        "/api/v1/tree",
-        "serve-tree",
-        "The children of a znode, up to 200",
-        &[
-            needed("path", Kind::Path, "The znode"),
-            optional(
-                "after",
-                Kind::Text,
-                "Only children whose names come after this one",
-            ),
-        ],
-    ),
-    reading(
-        "/api/v1/znode",
-        "serve-znode",
-        "A znode, its secrets masked",
-        &[needed("path", Kind::Path, "The znode")],
-    ),
-    reading(
-        "/api/v1/blame",
-        "blame",
-        "Where a znode comes from: file, line, commit, deployment",
-        &[
-            needed("path", Kind::Path, "The znode"),
-            optional("key", Kind::Text, "One property"),
-            optional(
-                "revision",
-                Kind::Text,
-                "Use the files of this commit instead of the deployed one",
-            ),
-            TEXT,
-        ],
-    ),
-    reading(
-        "/api/v1/search",
-        "serve-search",
-        "The managed znodes whose path or properties have a text in them, up to 200",
-        &[needed("text", Kind::Word, "The text; its case doesn't matter")],
-    ),
-    reading(
-        "/api/v1/activity",
-        "serve-activity",
-        "The last 500 things that happened",
-        &[],
-    ),
-    reading(
-        "/api/v1/audit",
-        "audit",
-        "The audit log: the last 1,000 actions",
-        &[],
-    ),
-    reading(
-        "/api/v1/actions/{id}",
-        "serve-order",
-        "An action and its outcome",
-        &[needed("id", Kind::Word, "As the answer to the action has it")],
-    ),
-    reading(
-        "/api/v1/events",
-        "",
-        "Server-sent events with the names of what has changed; Last-Event-ID resumes them",
-        &[],
-    ),
-    reading("/api/v1/openapi.json", "openapi", "This description", &[]),
-    order(
-        "/api/v1/sync",
-        Action::Sync,
-        "Deploy the newest commit",
-        &[
-            FORCE,
-            NO_BACKUP,
-            COMMIT,
-            optional(
-                "revision",
-                Kind::Text,
-                "Deploy this commit, tag or branch instead; needs the role admin",
-            ),
-            optional("repair", Kind::Flag, "As --repair; needs the role admin"),
-            optional(
-                "allow_rewind",
-                Kind::Flag,
-                "As --allow-rewind; needs the role admin",
-            ),
-            optional("adopt", Kind::Flag, "As --adopt; needs the role admin"),
-            optional("take_over", Kind::Paths, "As --take-over; needs the role admin"),
-            ALLOW_DELETE,
-            PRUNE_ROOTS,
-            ON_DRIFT,
-            LOCK_WAIT,
-        ],
-    ),
-    order("/api/v1/stop", Action::Stop, "Raise ALL STOP", &[]),
-    order(
-        "/api/v1/resume",
-        Action::Resume,
-        "End a stop or a pause of the hosts",
-        &[
-            optional(
-                "version",
-                Kind::Text,
-                "The version to put back; without it, the one that the stop replaced",
-            ),
-            optional(
-                "force",
-                Kind::Flag,
-                "Lets hosts run `version` although the tree is that of another commit",
-            ),
-        ],
-    ),
-    Operation {
-        rules: PAUSES,
-        ..order(
-            "/api/v1/pause",
-            Action::Pause,
-            "Hold the hosts, healing or syncs",
-            &[
-                needed("what", Kind::OneOf(&["hosts", "heal", "sync"]), "What is held"),
-                optional("path", Kind::Path, "Of a pause of healing: only here and below"),
-                optional(
-                    "until",
-                    Kind::Time,
-                    "When it ends; hosts hold until the next sync",
-                ),
-            ],
-        )
-    },
-    order(
-        "/api/v1/rollback",
-        Action::Rollback,
-        "Go back to an earlier commit, and pin the cluster there",
-        &[
-            needed(
-                "target",
-                Kind::Word,
-                "A commit, tag or branch, or how many deployments to go back",
-            ),
-            FORCE,
-            COMMIT,
-            ALLOW_DELETE,
-            PRUNE_ROOTS,
-            ON_DRIFT,
-            LOCK_WAIT,
-        ],
-    ),
-    order("/api/v1/unpin", Action::Unpin, "Lift a pin", &[]),
-    order(
-        "/api/v1/abort",
-        Action::Abort,
-        "End the operation that runs now",
-        &[],
-    ),
-    order(
-        "/api/v1/heal",
-        Action::Heal,
-        "Revert changes of others now, also those that came back after every heal",
-        &[optional("path", Kind::Path, "Only here and below"), COMMIT],
-    ),
-    order(
-        "/api/v1/restore",
-        Action::Restore,
-        "Restore the znodes of a backup",
-        &[
-            needed("number", Kind::Number, "As the history lists it"),
-            optional("paths", Kind::Paths, "Only these znodes and those below them"),
-            LOCK_WAIT,
-        ],
-    ),
-    order(
-        "/api/v1/drain",
-        Action::Drain,
-        "Take a host out of service",
-        &[HOST, optional("end", Kind::Flag, "Put it back into service")],
-    ),
-    order(
-        "/api/v1/remove-host",
-        Action::Drain,
-        "Forget a host that is gone for good",
-        &[HOST],
-    ),
-];
+    #[test]
+    fn every_reference_leads_somewhere() {
+        let document = &*DOCUMENT;
+        let text = document.to_string();
+        let references = text.split("\"$ref\":\"#").skip(1);
+        let mut count = 0;
+        for reference in references.filter_map(|rest| rest.split('"').next()) {
+            assert!(document.pointer(reference).is_some(), "{reference}");
+            count += 1;
+        }
+        assert!(count > 40, "{count}");
+        let all = text.matches("\"$ref\":\"").count();
+        assert_eq!(count, all, "a reference to a file is left");
+    }
+}

@@ -7,6 +7,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -17,6 +18,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::reply::Reply;
 
 use super::gate::Caller;
+use super::openapi::PathText;
 use super::{Site, answer};
 use crate::app::Problem;
 use crate::app::request::SyncRequest;
@@ -24,7 +26,7 @@ use crate::app::znode_path::znode_path;
 use crate::controller::{Hold, Order, Submitted, What};
 
 /// The longest reason.
-pub(super) const REASON_MAX: usize = 1_000;
+const REASON_MAX: usize = 1_000;
 
 /// An order, its reason, and what it needs a role for besides its route.
 struct Wish {
@@ -34,89 +36,137 @@ struct Wish {
 }
 
 /// The body of an order that says no more than why.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Plain {
+pub(super) struct Plain {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
 }
 
-/// The body of `sync`.
-#[derive(Deserialize)]
-struct Sync {
+/// The body of `sync`. Overriding a check needs the role admin.
+#[derive(Deserialize, JsonSchema)]
+#[schemars(deny_unknown_fields)]
+pub(super) struct Sync {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// The full id of the reviewed commit; any other is refused.
     commit: Option<String>,
+    /// Deploys this commit, tag or branch instead; needs the role admin.
     revision: Option<String>,
     #[serde(flatten)]
+    #[schemars(with = "Overrides")]
     overrides: Map<String, Value>,
 }
 
 /// The body of `restore`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Restore {
+pub(super) struct Restore {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// As the history lists it.
     number: u64,
+    /// Only these znodes and those below them.
+    #[schemars(with = "Vec<PathText>")]
     #[serde(default)]
     paths: Vec<String>,
+    /// How long to wait for the lock, at most an hour.
     lock_wait_ms: Option<u64>,
 }
 
 /// The body of `drain`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Drain {
+pub(super) struct Drain {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// The name of the host's znode.
+    #[schemars(length(min = 1))]
     host: String,
+    /// Puts it back into service.
     #[serde(default)]
     end: bool,
 }
 
 /// The body of `remove-host`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct RemoveHost {
+pub(super) struct RemoveHost {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// The name of the host's znode.
+    #[schemars(length(min = 1))]
     host: String,
 }
 
 /// The body of `resume`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Resume {
+pub(super) struct Resume {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// The version to put back; by default the one that the stop replaced.
     version: Option<String>,
+    /// As --force.
     #[serde(default)]
     force: bool,
 }
 
 /// The body of `rollback`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Rollback {
+pub(super) struct Rollback {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// A commit, tag or branch, or how many deployments to go back.
+    #[schemars(length(min = 1))]
     target: String,
+    /// The full id of the reviewed commit; any other is refused.
     commit: Option<String>,
+    /// As --force.
     #[serde(default)]
     force: bool,
+    /// As --prune-roots.
     #[serde(default)]
     prune_roots: bool,
+    /// Allows this many deletions.
     allow_delete: Option<usize>,
+    /// As --on-drift.
     on_drift: Option<OnDrift>,
+    /// How long to wait for the lock, at most an hour.
     lock_wait_ms: Option<u64>,
 }
 
-/// The body of `pause`.
-#[derive(Deserialize)]
+/// The body of `pause`. A pause of the hosts has no end, and the others have one.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Pause {
+#[schemars(extend("oneOf" = [
+    {"properties": {"what": {"const": "hosts"}, "path": {"type": "null"}, "until": {"type": "null"}}},
+    {"properties": {"what": {"const": "heal"}, "until": {"type": "string"}}, "required": ["until"]},
+    {"properties": {"what": {"const": "sync"}, "path": {"type": "null"}, "until": {"type": "string"}}, "required": ["until"]}
+]))]
+pub(super) struct Pause {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
     what: Held,
+    /// Heals, or stops healing, only this znode and those below it.
+    #[schemars(with = "Option<PathText>")]
     path: Option<String>,
+    /// When the pause ends; hosts hold until the next sync.
+    #[schemars(extend("format" = "date-time"))]
     until: Option<String>,
 }
 
 /// What a pause holds.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Held {
     Hosts,
@@ -125,11 +175,16 @@ enum Held {
 }
 
 /// The body of `heal`.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Heal {
+pub(super) struct Heal {
+    /// Why; it is kept in the audit log.
+    #[schemars(length(max = REASON_MAX))]
     reason: Option<String>,
+    /// The full id of the reviewed commit; any other is refused.
     commit: Option<String>,
+    /// Heals, or stops healing, only this znode and those below it.
+    #[schemars(with = "Option<PathText>")]
     path: Option<String>,
 }
 

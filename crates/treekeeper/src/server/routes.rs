@@ -14,7 +14,7 @@ use super::gate::{Admits, admit};
 use super::metrics::{self, Measured};
 use super::pages::orders::ACTS;
 use super::pages::refused::for_people;
-use super::{Site, answer, api, assets, events, hook, login, openapi, orders, pages};
+use super::{Site, answer, assets, hook, login, operations, pages, prefix};
 
 /// What a page may do: use what this server sends, and nothing else.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -22,7 +22,6 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// Every route: its path, whom it answers, and what does.
 fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
-    let read = Admits::May(Action::Read);
     let forms = ACTS.into_iter().map(|act| {
         let methods = get(pages::orders::ask).post(pages::orders::give);
         (act.address, Admits::Form(act.action), methods)
@@ -47,37 +46,10 @@ fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
             get(pages::history::deployment),
         ),
         ("/activity", Admits::Readers, get(pages::activity::activity)),
-        ("/api/v1/status", read, get(api::status)),
-        ("/api/v1/plan", read, get(api::plan)),
-        ("/api/v1/drift", read, get(api::drift)),
-        ("/api/v1/hosts", read, get(api::hosts)),
-        ("/api/v1/history", read, get(api::history)),
-        ("/api/v1/history/{number}", read, get(api::deployment)),
-        ("/api/v1/tree", read, get(api::level)),
-        ("/api/v1/znode", read, get(api::znode)),
-        ("/api/v1/blame", read, get(api::blame)),
-        ("/api/v1/search", read, get(api::search)),
-        ("/api/v1/activity", read, get(api::activity)),
-        ("/api/v1/audit", read, get(api::audit)),
-        ("/api/v1/actions/{id}", read, get(api::action)),
-        ("/api/v1/events", read, get(events::events)),
-        ("/api/v1/openapi.json", read, get(openapi::openapi)),
     ];
-    let actions = [
-        ("/api/v1/sync", Action::Sync, post(orders::sync)),
-        ("/api/v1/stop", Action::Stop, post(orders::stop)),
-        ("/api/v1/resume", Action::Resume, post(orders::resume)),
-        ("/api/v1/pause", Action::Pause, post(orders::pause)),
-        ("/api/v1/rollback", Action::Rollback, post(orders::rollback)),
-        ("/api/v1/unpin", Action::Unpin, post(orders::unpin)),
-        ("/api/v1/abort", Action::Abort, post(orders::abort)),
-        ("/api/v1/heal", Action::Heal, post(orders::heal)),
-        ("/api/v1/restore", Action::Restore, post(orders::restore)),
-        ("/api/v1/drain", Action::Drain, post(orders::drain)),
-        ("/api/v1/remove-host", Action::Drain, post(orders::remove_host)),
-    ];
-    let actions = actions.map(|(path, action, method)| (path, Admits::May(action), method));
-    others.into_iter().chain(actions).chain(forms).collect()
+    let api = operations::entries()
+        .map(|(operation, methods)| (operation.path, Admits::May(operation.action), methods));
+    others.into_iter().chain(api).chain(forms).collect()
 }
 
 /// Returns all routes behind their gates.
@@ -88,11 +60,15 @@ pub(super) fn routes(site: &Arc<Site>) -> Router {
         let counted = middleware::from_fn_with_state((Arc::clone(site), path), count);
         router = router.route(path, methods.layer(gate(admits)).layer(counted));
     }
-    router
+    let router = router
         .fallback_service(any(nothing).layer(gate(Admits::May(Action::Read))))
         .layer(middleware::from_fn_with_state(Arc::clone(site), for_people))
         .layer(middleware::map_response(hardened))
-        .with_state(Arc::clone(site))
+        .with_state(Arc::clone(site));
+    // A layer of the router itself would come after the choice of the route.
+    Router::new()
+        .fallback_service(router)
+        .layer(middleware::from_fn_with_state(Arc::clone(site), prefix::below))
 }
 
 /// Counts how a route answers.
@@ -170,21 +146,5 @@ async fn measured(State(site): State<Arc<Site>>) -> Response {
     match measured.text() {
         Ok(text) => (kind, text).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::server::operations::OPERATIONS;
-
-    #[test]
-    fn the_description_has_every_route_of_the_api_and_its_role() {
-        let described = OPERATIONS
-            .iter()
-            .map(|known| (known.path, Admits::May(known.action)));
-        let served = table().into_iter().map(|(path, admits, _)| (path, admits));
-        let served = served.filter(|(path, _)| path.starts_with("/api/"));
-        assert_eq!(described.collect::<Vec<_>>(), served.collect::<Vec<_>>());
     }
 }

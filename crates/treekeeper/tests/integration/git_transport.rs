@@ -184,7 +184,7 @@ fn a_repository_over_the_file_limit_is_refused_and_leaves_nothing() {
     ");
     assert!(!options.mirror.exists());
     options.limits.file_bytes_max = Some(0);
-    options.limits.address_space_bytes_max = None;
+    options.limits.memory_bytes_max = None;
     options.limits.cpu_seconds_max = None;
     options.limits.open_files_max = None;
     options.limits.wall_max = None;
@@ -197,7 +197,7 @@ fn the_shell_s_limits_reach_git() {
     repository.commit(&[("a.zk", "/a")]);
     let limits = repository.place("limits");
     let text = format!(
-        "test \"$1\" = -G && exit 1\n(ulimit -v; ulimit -f; ulimit -n; ulimit -t; env) > '{}'\n\
+        "test \"$1\" = -G && exit 1\n(ulimit -d; ulimit -f; ulimit -n; ulimit -t; env) > '{}'\n\
          for command; do :; done\nexec sh -c \"$command\"",
         limits.display()
     );
@@ -350,4 +350,57 @@ fn a_missing_git_is_reported() {
     couldn't find the git command
     hint: install git, or put its directory into PATH
     ");
+}
+
+#[test]
+fn the_default_ref_format_of_the_user_does_not_matter() {
+    let repository = Repository::new();
+    repository.commit(&[("a.zk", "/a")]);
+    fs::write(
+        repository.home().join(".gitconfig"),
+        "[init]\n\tdefaultRefFormat = reftable\n",
+    )
+    .unwrap();
+    let options = options_for(
+        &repository,
+        &repository.url(),
+        &[("GIT_DEFAULT_REF_FORMAT", "reftable")],
+    );
+    assert_eq!(read(options), "a.zk=/a");
+}
+
+#[test]
+fn a_partial_clone_that_lacks_files_is_named_as_the_cause() {
+    let repository = Repository::new();
+    repository.commit(&[("a.zk", "/a")]);
+    repository.commit(&[("a.zk", "/b")]);
+    repository.git(&["config", "uploadpack.allowFilter", "true"]);
+    let (from, partial) = (
+        format!("file://{}", repository.url()),
+        repository.place("partial"),
+    );
+    let partial = partial.to_str().unwrap();
+    repository.git(&["clone", "--quiet", "--filter=blob:none", &from, partial]);
+    // Older versions of git fetch the missing files unless they are told not to.
+    let said = read(options_for(&repository, partial, &[("GIT_NO_LAZY_FETCH", "1")]));
+    assert!(said.contains("is a partial clone"), "{said}");
+}
+
+#[test]
+fn what_git_starts_may_reserve_more_memory_than_it_may_use() {
+    let repository = Repository::new();
+    repository.commit(&[("a.zk", "/a")]);
+    let text = "test \"$1\" = -G && exit 1\n\
+        python3 -c 'import mmap; mmap.mmap(-1, 4 << 30, flags=mmap.MAP_PRIVATE, prot=0)' || exit 255\n\
+        for command; do :; done\nexec sh -c \"$command\"";
+    let ssh = repository.script("reserving", text);
+    let url = format!("ssh://example.invalid{}", repository.url());
+    assert_eq!(
+        read(options_for(
+            &repository,
+            &url,
+            &[("GIT_SSH_COMMAND", ssh.to_str().unwrap())]
+        )),
+        "a.zk=/a"
+    );
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ReferencingError, Retrieve, Uri, ValidationError, Validator};
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::finding::{pointer_of, printed};
@@ -154,14 +155,7 @@ fn path_of(address: &str, parts: &[Part]) -> Option<String> {
     };
     let own = address.strip_prefix(TOP).map(|rest| (String::new(), rest));
     let (directory, rest) = own.or_else(|| parts.iter().rev().find_map(beside))?;
-    let mut pieces = rest.split('%');
-    let mut bytes = (directory + pieces.next()?).into_bytes();
-    for piece in pieces {
-        let (digits, plain) = piece.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend_from_slice(plain.as_bytes());
-    }
-    normal(std::str::from_utf8(&bytes).ok()?)
+    normal(&(directory + &percent_decode_str(rest).decode_utf8().ok()?))
 }
 
 /// Returns where a reference names the last part of an address.

@@ -2,13 +2,15 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::HOSTS_PATH;
 use crate::model::{ZnodePath, printable};
 
 /// The top-level znode whose `version` says what hosts should run, and in which they report theirs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "String")]
 pub struct HostsPath(ZnodePath);
 
 impl Default for HostsPath {

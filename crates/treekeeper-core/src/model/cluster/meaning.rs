@@ -2,6 +2,7 @@
 //!
 //! Two syncers that read one commit differently would undo each other, as two repositories would.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -9,7 +10,7 @@ use crate::model::file_path::spelled;
 use crate::model::{Layers, Mount, Overlay, printable};
 
 /// How the files of a commit are read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Meaning {
     /// The directory of the tree files in the repository: names joined by slashes, or `.` for its top; several are
     /// layers, joined by colons.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
@@ -16,7 +17,7 @@ pub const STATE_SCHEMA: u32 = 1;
 pub const OUTCOMES_MAX: usize = 8;
 
 /// Whether a sync is under way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
     /// The tree is what `commit` says.
@@ -26,7 +27,7 @@ pub enum Phase {
 }
 
 /// What an operator granted to one commit, kept so that a plain sync can finish what was begun.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct KeptGrants {
     /// The commit that they were given for.
@@ -57,7 +58,7 @@ fn unless_nothing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<R
 }
 
 /// Who holds the cluster at a commit: a plain sync of another one is refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Pin {
     pub commit: Revision,
     /// Who went back to it.
@@ -78,7 +79,7 @@ impl Pin {
 }
 
 /// Commits that were left for an older one, whose ownership holds while that one is deployed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LeftCommits {
     /// The older one; an earlier release keeps this field when it deploys another.
     pub at: Revision,
@@ -86,7 +87,7 @@ pub struct LeftCommits {
 }
 
 /// How an earlier transaction of a sync ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PastOutcome {
     pub sync_id: String,
     /// The step that it reached.
@@ -95,7 +96,7 @@ pub struct PastOutcome {
 }
 
 /// Treekeeper's own node, `/treekeeper/state`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterState {
     /// [`STATE_SCHEMA`].
     pub schema: u32,

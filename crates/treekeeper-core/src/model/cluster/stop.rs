@@ -1,5 +1,6 @@
 //! ALL STOP: who raised it, when and why, and which hosts say that something is wrong with them.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterReading, Host, HostsNode};
@@ -12,7 +13,7 @@ pub const ERRORS_SHOWN_MAX: usize = 10;
 const ERROR_CHARACTERS_MAX: usize = 200;
 
 /// Who stopped the cluster, and what to go back to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StopNote {
     /// What the operator said.
     pub reason: Option<String>,

@@ -96,6 +96,16 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
 }
 
 #[test]
+fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
+    let mut known = Known {
+        cluster: cluster(&format!("\"{DEPLOYED}\""), Drift::Unknown(NoDrift::Unplannable)),
+        ..Known::default()
+    };
+    known.note_look(look(DEPLOYED, Outcome::InSync), "");
+    insta::assert_snapshot!(said(&known), @"unknown: Drift is not known: the deployed commit cannot be planned.");
+}
+
+#[test]
 fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
     let mut known = Known {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),

@@ -1,16 +1,22 @@
-//! Every key as data: for the example file, treekeeper.toml(5) and the reference.
+//! Every key as data, read from the JSON Schema of [`Config`].
 
-use super::defaults::{KEYS, Key, Preset};
-use super::{about, environment};
+use std::sync::LazyLock;
 
-/// Sections that mean something without any key.
-const MEANT_WHEN_EMPTY: &[&str] = &["auth.tls"];
+use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::keys::Config;
+
+/// What every variable of ours begins with.
+pub const PREFIX: &str = "TREEKEEPER_";
 
 /// A section of the file.
 pub struct Section {
     /// Empty for the keys before the first header.
-    pub name: &'static str,
-    pub about: &'static str,
+    pub name: String,
+    pub about: String,
     /// Whether the header alone changes nothing.
     pub is_harmless: bool,
     pub keys: Vec<KeyEntry>,
@@ -19,59 +25,135 @@ pub struct Section {
 /// A key of the file.
 pub struct KeyEntry {
     /// Including the section: `git.url`.
-    pub key: &'static str,
-    pub about: &'static str,
-    /// The default, or an example where there is no default that a file could have.
+    pub key: String,
+    pub about: String,
+    pub default: Option<toml::Value>,
+    /// The default, else an example.
     pub value: String,
-    /// What holds without the key, in words, if its default is no value.
-    pub otherwise: &'static str,
+    /// What holds without the key, in words, if it has no default.
+    pub otherwise: String,
     /// The environment variable that sets it.
     pub variable: String,
 }
 
 impl KeyEntry {
     /// Returns the name that the key has in its section.
-    pub fn name(&self) -> &'static str {
-        split(self.key).1
+    pub fn name(&self) -> &str {
+        self.key.rsplit('.').next().unwrap_or_default()
     }
 }
 
-/// Returns all sections with their keys, in the order of the file.
-pub fn sections() -> Vec<Section> {
-    let mut sections: Vec<Section> = Vec::new();
-    for key in KEYS {
-        let (name, _) = split(key.name);
-        if !sections.iter().any(|known| known.name == name) {
-            sections.push(Section {
-                name,
-                about: about::find(about::SECTIONS, name),
-                is_harmless: !MEANT_WHEN_EMPTY.contains(&name),
-                keys: Vec::new(),
-            });
+/// Returns all sections with their keys, in the order of the fields.
+pub fn sections() -> &'static [Section] {
+    static SECTIONS: LazyLock<Vec<Section>> = LazyLock::new(|| {
+        // As written, a struct requires all of its fields, and lists them in their order.
+        let settings = SchemaSettings::default()
+            .for_serialize()
+            .with(|it| it.inline_subschemas = true);
+        section(
+            String::new(),
+            settings
+                .into_generator()
+                .into_root_schema_for::<Config>()
+                .as_value(),
+        )
+    });
+    &SECTIONS
+}
+
+/// Returns all keys.
+pub fn keys() -> impl Iterator<Item = &'static KeyEntry> {
+    sections().iter().flat_map(|section| &section.keys)
+}
+
+/// Returns the JSON Schema of the file, for editors.
+pub fn schema() -> Value {
+    // Editors of TOML know draft 7 best, and TOML has no null.
+    let without_null = RecursiveTransform(|schema: &mut schemars::Schema| {
+        if schema
+            .get("default")
+            .is_some_and(|it| toml::Value::deserialize(it).is_err())
+        {
+            schema.remove("default");
         }
-        // A key may be far from the others of its section.
-        let section = sections.iter_mut().find(|known| known.name == name);
-        section
-            .into_iter()
-            .for_each(|section| section.keys.push(entry(key)));
+    });
+    let settings = SchemaSettings::draft07().with_transform(without_null);
+    settings
+        .into_generator()
+        .into_root_schema_for::<Config>()
+        .to_value()
+}
+
+/// Returns a section, followed by those below it.
+fn section(name: String, schema: &Value) -> Vec<Section> {
+    let (mut keys, mut below) = (Vec::new(), Vec::new());
+    for field in schema["required"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+    {
+        let key = if name.is_empty() {
+            field.to_owned()
+        } else {
+            format!("{name}.{field}")
+        };
+        match &schema["properties"][field] {
+            schema if schema["properties"].is_object() => below.extend(section(key, schema)),
+            schema => keys.push(entry(key, schema)),
+        }
     }
-    sections
-}
-
-fn split(key: &'static str) -> (&'static str, &'static str) {
-    key.rsplit_once('.').unwrap_or(("", key))
-}
-
-fn entry(key: &Key) -> KeyEntry {
-    let (value, otherwise) = match key.preset {
-        Preset::Value(value) => (value().to_string(), ""),
-        Preset::Words(words) => (about::find(about::EXAMPLES, key.name).to_owned(), words),
+    let own = Section {
+        name,
+        about: paragraph(schema, 0).unwrap_or_default(),
+        // An optional section may also be null.
+        is_harmless: schema["type"] == "object",
+        keys,
     };
+    [own].into_iter().chain(below).collect()
+}
+
+fn entry(key: String, schema: &Value) -> KeyEntry {
+    let default = toml::Value::deserialize(&schema["default"]).ok();
+    let value = default
+        .clone()
+        .or_else(|| toml::Value::deserialize(&schema["examples"][0]).ok());
     KeyEntry {
-        key: key.name,
-        about: about::find(about::KEYS, key.name),
-        value,
-        otherwise,
-        variable: environment::variable(key.name),
+        variable: format!("{PREFIX}{}", key.replace('.', "_").to_uppercase()),
+        key,
+        about: paragraph(schema, 0).unwrap_or_default(),
+        value: value.map(|value| value.to_string()).unwrap_or_default(),
+        otherwise: paragraph(schema, 1)
+            .or(default.is_none().then(|| "Not set.".to_owned()))
+            .unwrap_or_default(),
+        default,
+    }
+}
+
+/// Returns a paragraph of a doc comment, on one line.
+fn paragraph(schema: &Value, place: usize) -> Option<String> {
+    Some(
+        schema["description"]
+            .as_str()?
+            .split("\n\n")
+            .nth(place)?
+            .replace('\n', " "),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_key_is_described_and_has_a_default_or_an_example_that_the_file_takes() {
+        assert!(keys().count() > 90 && sections().iter().all(|section| !section.about.is_empty()));
+        for key in keys() {
+            let line = format!("{} = {}", key.key, key.value);
+            assert!(
+                !key.about.is_empty() && toml::from_str::<Config>(&line).is_ok(),
+                "{line}"
+            );
+        }
     }
 }

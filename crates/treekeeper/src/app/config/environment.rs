@@ -4,14 +4,12 @@
 
 use toml::{Table, Value};
 
-use super::defaults::KEYS;
+use super::catalogue::{KeyEntry, PREFIX, keys};
 use super::fault;
 use super::keys::Config;
 use super::layer::{Layer, Source};
 use crate::app::problem::Problem;
 
-/// What every variable of ours begins with.
-const PREFIX: &str = "TREEKEEPER_";
 /// Names the servers too, for who comes from zc.zkdeployment; ours goes before it.
 const ZOOKEEPER_OF_THE_ORIGINAL: &str = "ZC_ZK_CONNECTION_STRING";
 /// Names the configuration file.
@@ -27,15 +25,10 @@ const OTHERS: &[&str] = &[
     "TREEKEEPER_VERSION",
 ];
 
-/// Returns the variable of a key.
-pub fn variable(key: &str) -> String {
-    format!("{PREFIX}{}", key.replace('.', "_").to_uppercase())
-}
-
 /// Returns the variable that sets a key, and its text, if one does.
-pub fn set(key: &str) -> Option<(String, String)> {
-    let original = (key == "zookeeper").then(|| ZOOKEEPER_OF_THE_ORIGINAL.to_owned());
-    [Some(variable(key)), original]
+pub fn set(key: &KeyEntry) -> Option<(String, String)> {
+    let original = (key.key == "zookeeper").then(|| ZOOKEEPER_OF_THE_ORIGINAL.to_owned());
+    [Some(key.variable.clone()), original]
         .into_iter()
         .flatten()
         .find_map(|name| {
@@ -46,13 +39,13 @@ pub fn set(key: &str) -> Option<(String, String)> {
 
 /// Returns the variables that set a key.
 pub fn all_set() -> Vec<String> {
-    let names = KEYS.iter().filter_map(|key| set(key.name));
+    let names = keys().filter_map(set);
     names.map(|(name, _)| name).collect()
 }
 
 /// Returns the variables that look like ours but set no key, such as a misspelt one.
 pub fn unknown() -> Vec<String> {
-    let is_known = |name: &str| OTHERS.contains(&name) || KEYS.iter().any(|key| variable(key.name) == name);
+    let is_known = |name: &str| OTHERS.contains(&name) || keys().any(|key| key.variable == name);
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let mut unknown: Vec<String> = names
         .filter(|name| name.starts_with(PREFIX) && !is_known(name))
@@ -67,13 +60,13 @@ pub fn unknown() -> Vec<String> {
 /// A value that its key doesn't take.
 pub fn layer() -> Result<Layer, Problem> {
     let mut table = Table::new();
-    for key in KEYS {
-        let Some((name, text)) = set(key.name) else {
+    for key in keys() {
+        let Some((name, text)) = set(key) else {
             continue;
         };
-        let value = value(key.name, &text)
+        let value = value(&key.key, &text)
             .map_err(|wrong| Problem::configuration(format!("{name} in the environment: {wrong}")))?;
-        insert(&mut table, key.name, value);
+        insert(&mut table, &key.key, value);
     }
     Ok(Layer {
         source: Source::Environment,
@@ -139,8 +132,8 @@ mod tests {
 
     #[test]
     fn every_key_has_a_variable_of_its_own() {
-        let names: BTreeSet<String> = KEYS.iter().map(|key| variable(key.name)).collect();
-        assert_eq!(names.len(), KEYS.len());
+        let names: BTreeSet<String> = keys().map(|key| key.variable.clone()).collect();
+        assert_eq!(names.len(), keys().count());
         assert!(names.contains("TREEKEEPER_AUTH_TLS_CA"));
         for other in OTHERS {
             assert!(!names.contains(*other), "{other}");

@@ -1,6 +1,6 @@
 //! What is wrong with a configuration file, in its own words: the parser's are about types of Rust.
 
-use super::defaults::{KEYS, Preset};
+use super::catalogue::keys;
 
 /// Sections that name secrets, in which people may write one itself.
 pub const SECRET_SECTIONS: [&str; 4] = ["auth", "webhook", "notify", "commit_status"];
@@ -54,10 +54,9 @@ pub fn sentence(message: &str, key: &str) -> String {
 ///
 /// In TOML a line below `[git]` is of that section, whatever it was meant for.
 fn elsewhere(name: &str) -> Option<String> {
-    let places: Vec<String> = KEYS
-        .iter()
-        .filter_map(|known| match known.name.rsplit_once('.') {
-            None => (known.name == name).then(|| "above the first section".to_owned()),
+    let places: Vec<String> = keys()
+        .filter_map(|known| match known.key.rsplit_once('.') {
+            None => (known.key == name).then(|| "above the first section".to_owned()),
             Some((section, key)) => (key == name).then(|| format!("in [{section}]")),
         })
         .collect();
@@ -74,12 +73,11 @@ fn taken(key: &str, expected: &str) -> String {
         section if section.starts_with("struct") => return format!("a section: [{key}]"),
         other => other,
     };
-    let preset = KEYS
-        .iter()
-        .find(|known| known.name == key)
-        .map(|known| known.preset);
-    match preset {
-        Some(Preset::Value(value)) if expected == "a string" => format!("{kind} such as {}", value()),
+    match keys()
+        .find(|known| known.key == key)
+        .and_then(|known| known.default.as_ref())
+    {
+        Some(value) if expected == "a string" => format!("{kind} such as {value}"),
         _ => kind.to_owned(),
     }
 }

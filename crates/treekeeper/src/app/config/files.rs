@@ -7,7 +7,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
 use treekeeper_core::model::remedy::Fix;
 
-use super::defaults::KEYS;
+use super::catalogue::keys;
 use super::keys::{Config, SecretPlace};
 use super::layer::{Layer, Source};
 use super::overrides::{Environment, Overrides};
@@ -230,7 +230,7 @@ fn lay_over(lower: &mut toml::Table, upper: toml::Table, section: &str) {
     for (name, value) in upper {
         let key = format!("{section}{name}");
         // A value can be a table too, such as the place of a secret: that is replaced, not merged.
-        let is_value = KEYS.iter().any(|known| known.name == key);
+        let is_value = keys().any(|known| known.key == key);
         match (lower.get_mut(&name), value) {
             (Some(toml::Value::Table(below)), toml::Value::Table(above)) if !is_value => {
                 lay_over(below, above, &format!("{key}."));
@@ -291,7 +291,7 @@ mod tests {
         let config: Config = toml::Value::Table(lower).try_into().unwrap();
         assert_eq!(config.git.url.as_deref(), Some("b"));
         assert_eq!(config.git.branch.as_deref(), Some("main"));
-        assert_eq!(config.lock, Some(LockStyle::Kazoo));
+        assert_eq!(config.lock, LockStyle::Kazoo);
         assert!(matches!(config.auth.digest, Some(SecretPlace::Env(name)) if name == "B"));
     }
 }

@@ -5,11 +5,12 @@
 
 use std::path::PathBuf;
 
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_core::model::Overlay;
 use treekeeper_core::model::cluster::LockStyle;
 
-use super::defaults::{KEYS, Key, Preset};
+use super::catalogue::{KeyEntry, keys};
 use super::environment;
 use super::files;
 use super::layer::{Layer, Source};
@@ -18,16 +19,19 @@ use crate::app::problem::Problem;
 use crate::git::GitUrl;
 
 /// The complete configuration.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct ConfigReport {
     /// The files that were searched for.
     pub files: Vec<FileReport>,
     /// Every key, section by section.
     pub values: Vec<ValueReport>,
+    /// Whether there is a section `[auth.tls]`, which turns TLS on even if it is empty.
+    #[serde(skip)]
+    pub has_tls: bool,
 }
 
 /// A configuration file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct FileReport {
     pub path: String,
     /// Whether the file exists and was read.
@@ -35,11 +39,12 @@ pub struct FileReport {
 }
 
 /// One key.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct ValueReport {
     /// Including the section.
     pub key: &'static str,
     /// `None` if the key is not set and its default is no literal value.
+    #[schemars(with = "serde_json::Value")]
     pub value: Option<toml::Value>,
     pub source: Origin,
     /// The default in words, if it is no literal value; else empty.
@@ -48,7 +53,8 @@ pub struct ValueReport {
 }
 
 /// Where a value comes from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "OriginFields")]
 pub enum Origin {
     /// An override of the environment and the files: for a command, this flag.
     Flag(&'static str),
@@ -58,8 +64,9 @@ pub enum Origin {
 }
 
 /// An origin as serialized.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct OriginFields {
+    #[schemars(extend("enum" = ["flag", "environment", "file", "default"]))]
     kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
@@ -87,7 +94,7 @@ pub fn report(
 ) -> Result<ConfigReport, Problem> {
     let layers = files::layers(overrides)?;
     // Invalid values are reported as by any other command.
-    files::joined(&layers)?;
+    let has_tls = files::joined(&layers)?.auth.tls.is_some();
     let file = |path: PathBuf| FileReport {
         path: path.to_string_lossy().into_owned(),
         read: {
@@ -97,45 +104,41 @@ pub fn report(
     };
     let value = |key| value(key, overrides, &flag_of, &layers);
     Ok(ConfigReport {
-        values: KEYS.iter().map(value).collect(),
+        has_tls,
+        values: keys().map(value).collect(),
         files: files::searched(overrides).into_iter().map(file).collect(),
     })
 }
 
 fn value(
-    key: &Key,
+    key: &'static KeyEntry,
     overrides: &Overrides,
     flag_of: &impl Fn(&str) -> &'static str,
     layers: &[Layer],
 ) -> ValueReport {
-    let flag = given(key.name, overrides).map(|value| {
-        let flag = Origin::Flag(flag_of(key.name));
+    let flag = given(&key.key, overrides).map(|value| {
+        let flag = Origin::Flag(flag_of(&key.key));
         (toml::Value::String(value), flag)
     });
-    let found = flag.or_else(|| elsewhere(key.name, layers));
-    let (value, source) = match (found, key.preset) {
-        (Some((value, source)), _) => (Some(value), source),
-        (None, Preset::Value(value)) => (Some(value()), Origin::Default),
-        (None, Preset::Words(_)) => (None, Origin::Default),
+    let (value, source) = match flag.or_else(|| elsewhere(key, layers)) {
+        Some((value, source)) => (Some(value), source),
+        None => (key.default.clone(), Origin::Default),
     };
     ValueReport {
-        key: key.name,
-        value: match key.name {
+        key: &key.key,
+        value: match key.key.as_str() {
             "git.url" => value.as_ref().map(without_password),
             _ => value,
         },
-        otherwise: match key.preset {
-            Preset::Words(words) => words,
-            Preset::Value(_) => "",
-        },
+        otherwise: &key.otherwise,
         source,
     }
 }
 
 /// Returns the value from the environment, else from the files.
-fn elsewhere(key: &str, layers: &[Layer]) -> Option<(toml::Value, Origin)> {
+fn elsewhere(key: &KeyEntry, layers: &[Layer]) -> Option<(toml::Value, Origin)> {
     layers.iter().rev().find_map(|layer| {
-        let mut names = key.split('.');
+        let mut names = key.key.split('.');
         let first = layer.table.get(names.next()?)?;
         let value = names.try_fold(first, |value, name| value.get(name))?;
         let origin = match &layer.source {

@@ -7,7 +7,7 @@ use treekeeper_core::report::findings::Finding;
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 
 /// The first git that knows every option in use (`fetch --no-write-fetch-head`).
-const GIT_MIN: (u32, u32) = (2, 29);
+const GIT_MIN: (u32, u32) = (2, 31);
 /// With slower answers, a sync in batches waits more than it works.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(100);
 /// A pause that is normal on a busy machine loses a shorter session.
@@ -260,8 +260,8 @@ mod tests {
 
     #[test]
     fn an_old_git_fails() {
-        insta::assert_snapshot!(line(git("2.28.1")), @"Fail: 2.28.1 does not know every option that is used | install git 2.29 or newer");
-        assert_eq!(git("2.29.0").level, Level::Ok);
+        insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 does not know every option that is used | install git 2.31 or newer");
+        assert_eq!(git("2.31.0").level, Level::Ok);
         assert_eq!(git("2.39.5 (Apple Git-154)").level, Level::Ok);
         assert_eq!(git("3.0").level, Level::Ok);
     }

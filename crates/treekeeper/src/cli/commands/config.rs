@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use toml::Value;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::exit::Exit;
 
@@ -38,6 +39,8 @@ enum ConfigCommand {
     Check,
     /// Print a configuration file with every key, its default and what it is for, all as comments
     Example,
+    /// Print the JSON Schema of the configuration file, for editors
+    Schema,
 }
 
 /// Shows or checks the configuration.
@@ -47,6 +50,10 @@ pub fn run(global: &Global, options: &ConfigArgs) -> Result<Exit, Problem> {
         ConfigCommand::Check => check(global),
         ConfigCommand::Example => {
             print_script(config_pages::example().as_bytes(), global.json)?;
+            Ok(Exit::Done)
+        }
+        ConfigCommand::Schema => {
+            print_script(format!("{:#}\n", config::schema()).as_bytes(), global.json)?;
             Ok(Exit::Done)
         }
     }
@@ -103,7 +110,12 @@ fn as_text(report: &ConfigReport) -> String {
         let (of, _) = split(value.key);
         if of != section {
             section = of;
-            text.push_str(&format!("\n[{section}]\n"));
+            let mark = if section == "auth.tls" && !report.has_tls {
+                "# "
+            } else {
+                ""
+            };
+            text.push_str(&format!("\n{mark}[{section}]\n"));
         }
         text.push_str(&format!("{start:width$}  # {end}\n"));
     }
@@ -118,11 +130,27 @@ fn split(key: &str) -> (&str, &str) {
 fn line(row: &ValueReport) -> (String, String) {
     let (_, name) = split(row.key);
     match &row.value {
-        Some(value) => (
-            format!("{name} = {}", printable(&value.to_string())),
-            reported(&row.source),
+        Some(value) => (format!("{name} = {}", literal(value)), reported(&row.source)),
+        None => (
+            format!("# {name}"),
+            row.otherwise.trim_end_matches('.').replacen('N', "n", 1),
         ),
-        None => (format!("# {name}"), row.otherwise.to_owned()),
+    }
+}
+
+/// Returns a value as TOML on one line and in ASCII, which no terminal or locale changes.
+fn literal(value: &Value) -> String {
+    let escaped = |character: char| match character {
+        '"' | '\\' => format!("\\{character}"),
+        ' '..='~' => character.to_string(),
+        _ => format!("\\U{:08X}", u32::from(character)).replace("U0000", "u"),
+    };
+    let entry = |(key, value): (&String, &Value)| format!("{key} = {}", literal(value));
+    match value {
+        Value::String(text) => format!("\"{}\"", text.chars().map(escaped).collect::<String>()),
+        Value::Array(items) => format!("[{}]", items.iter().map(literal).collect::<Vec<_>>().join(", ")),
+        Value::Table(table) => format!("{{ {} }}", table.iter().map(entry).collect::<Vec<_>>().join(", ")),
+        value => value.to_string(),
     }
 }
 

@@ -12,6 +12,7 @@ use memkeeper::database::{
     Request, SessionId,
 };
 use memkeeper::{Exposure, Server, ServerOptions};
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::{DesiredTree, printable, quoted};
 use treekeeper_core::report::diagnostics;
@@ -87,8 +88,8 @@ struct Seed {
 }
 
 /// A server that can be connected to, for programs.
-#[derive(Serialize)]
-struct Ready<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Ready<'a> {
     address: &'a str,
 }
 

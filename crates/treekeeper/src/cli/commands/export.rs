@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::{ExportedFiles, Rules};
@@ -291,8 +292,8 @@ fn end(is_strict: bool, left_out: &[LeftOut]) -> Result<Exit, Problem> {
 }
 
 /// An export, for programs.
-#[derive(Serialize)]
-struct ExportReply<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ExportReply<'a> {
     path: &'a str,
     /// The tree file, unless it was written to a file or not at all.
     text: Option<&'a String>,
@@ -302,8 +303,8 @@ struct ExportReply<'a> {
 }
 
 /// A znode that no tree file can hold.
-#[derive(Serialize)]
-struct LeftOutReply<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct LeftOutReply<'a> {
     path: &'a str,
     /// The number of znodes below it.
     below: usize,
@@ -394,8 +395,8 @@ fn reserved(text: &str) -> Vec<&str> {
 }
 
 /// A snapshot that was written, for programs.
-#[derive(Serialize)]
-struct SnapshotReply {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct SnapshotReply {
     znodes: usize,
 }
 

@@ -1,6 +1,7 @@
 //! `get`: a znode's properties, or one of them, as JSON; or its data as they are.
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::write_json;
 use treekeeper_core::report::exit::Exit;
@@ -30,8 +31,8 @@ pub struct GetArgs {
 }
 
 /// What was asked for, beside its value.
-#[derive(Serialize)]
-struct Asked<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Asked<'a> {
     path: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,

@@ -1,6 +1,7 @@
 //! `hosts`: the hosts that are there and those that are missing; `drain` and `remove` say that one is gone.
 
 use clap::{Args, Subcommand};
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Timestamp;
@@ -72,8 +73,8 @@ struct RemoveArgs {
 }
 
 /// What was done to a host.
-#[derive(Serialize)]
-struct Done<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Done<'a> {
     host: &'a str,
     /// Whether that changed anything.
     changed: bool,

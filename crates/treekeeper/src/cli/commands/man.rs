@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Command};
 use clap_mangen::Man;
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::counted;
@@ -53,8 +54,8 @@ pub fn run(global: &Global, options: &ManArgs, mut program: Command) -> Result<E
 }
 
 /// What was written, for programs.
-#[derive(Serialize)]
-struct Pages {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Pages {
     pages: usize,
 }
 

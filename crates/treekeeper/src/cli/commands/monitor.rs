@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::convergence::monitor::{self, Finding, Level, Patience, Status};
 use treekeeper_core::operation::{Depth, Timestamp};
@@ -43,8 +44,8 @@ pub struct MonitorArgs {
 }
 
 /// What a monitor found, for programs.
-#[derive(Serialize)]
-struct MonitorReply<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct MonitorReply<'a> {
     level: u8,
     text: &'a str,
 }

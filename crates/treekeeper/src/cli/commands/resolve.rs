@@ -1,6 +1,7 @@
 //! `resolve`: the targets of symbolic links.
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::exit::Exit;
@@ -24,8 +25,8 @@ pub struct ResolveArgs {
 }
 
 /// The resolved path, for programs.
-#[derive(Serialize)]
-struct RealPath<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct RealPath<'a> {
     path: &'a str,
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -14,9 +15,10 @@ use tokio::sync::watch;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
-use crate::app::config::{DriftKey, MetricsKey, ServeKeys, ServeTlsKeys, SyncKey};
+use crate::app::changed_files::ChangedFiles;
+use crate::app::config::{DriftKey, MetricsKey, ServeKeys, SyncKey};
 use crate::app::serve::ServeSettings;
+use crate::app::{Problem, settings};
 use crate::cli::daemon_log::DaemonLog;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
@@ -45,7 +47,7 @@ const ENDING_MAX: Duration = Duration::from_secs(10);
 /// Any number of replicas may follow one branch: one leads, and the others look, report and wait to replace it.
 ///
 /// SIGHUP makes it read the configuration again; one that can't be used changes nothing. Only another `listen` needs a
-/// restart.
+/// restart. Files with tokens, secrets and certificates are read again whenever they change.
 ///
 /// It answers at http://127.0.0.1:7070: with a page that shows the state of the cluster, and with /livez, /readyz,
 /// /metrics and /api/v1/status. Without --tokens only this machine can ask, and only read; `treekeeper token new`
@@ -81,6 +83,9 @@ pub struct ServeArgs {
     /// Names by which it is reached, beside its address
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     hosts: Vec<String>,
+    /// Path below which a reverse proxy shows the dashboard, such as /treekeeper
+    #[arg(long, value_name = "PATH")]
+    base_path: Option<String>,
     /// Allow an address that other machines can reach without TLS, for a proxy that has it
     #[arg(long)]
     allow_plaintext: bool,
@@ -125,40 +130,61 @@ enum MetricsArg {
 }
 
 impl ServeArgs {
-    fn keys(&self) -> ServeKeys {
-        ServeKeys {
-            listen: self.listen.clone(),
-            poll: self.poll.clone(),
-            rescan: self.rescan.clone(),
-            stale_max: self.stale_max.clone(),
-            session_timeout: self.session_timeout.clone(),
-            sync: self.sync.map(|sync| match sync {
+    /// Puts the flags over the configuration.
+    fn apply(&self, keys: &mut ServeKeys) {
+        fn set<T>(key: &mut T, flag: Option<T>) {
+            if let Some(flag) = flag {
+                *key = flag;
+            }
+        }
+        set(&mut keys.listen, self.listen.clone());
+        set(&mut keys.poll, self.poll.clone());
+        set(&mut keys.rescan, self.rescan.clone());
+        set(&mut keys.stale_max, self.stale_max.clone());
+        set(&mut keys.session_timeout, self.session_timeout.clone());
+        set(
+            &mut keys.sync,
+            self.sync.map(|sync| match sync {
                 SyncArg::Auto => SyncKey::Auto,
                 SyncArg::Manual => SyncKey::Manual,
             }),
-            drift: self.drift.map(|drift| match drift {
+        );
+        set(
+            &mut keys.drift,
+            self.drift.map(|drift| match drift {
                 DriftArg::Off => DriftKey::Off,
                 DriftArg::Report => DriftKey::Report,
                 DriftArg::Heal => DriftKey::Heal,
             }),
-            tokens: self.tokens.clone(),
-            hosts: self.hosts.clone(),
-            allow_plaintext: self.allow_plaintext,
-            metrics: self.metrics.map(|metrics| match metrics {
+        );
+        set(
+            &mut keys.metrics,
+            self.metrics.map(|metrics| match metrics {
                 MetricsArg::Token => MetricsKey::Token,
                 MetricsArg::Open => MetricsKey::Open,
             }),
-            tls: ServeTlsKeys {
-                certificate: self.tls_certificate.clone(),
-                key: self.tls_key.clone(),
-            },
-        }
+        );
+        set(&mut keys.tokens, self.tokens.clone().map(Some));
+        set(
+            &mut keys.hosts,
+            Some(self.hosts.clone()).filter(|hosts| !hosts.is_empty()),
+        );
+        set(&mut keys.base_path, self.base_path.clone().map(Some));
+        set(&mut keys.tls.certificate, self.tls_certificate.clone().map(Some));
+        set(&mut keys.tls.key, self.tls_key.clone().map(Some));
+        keys.allow_plaintext |= self.allow_plaintext;
+    }
+
+    fn settings(&self, global: &Global) -> Result<settings::Settings, Problem> {
+        let mut settings = global.settings()?;
+        self.apply(settings.serve_keys());
+        Ok(settings)
     }
 }
 
 /// A daemon that can be asked, for programs.
-#[derive(Serialize)]
-struct Ready {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Ready {
     url: String,
 }
 
@@ -183,10 +209,13 @@ struct Running {
 }
 
 impl Configured {
-    /// Reads the configuration; the options override it.
-    fn read(global: &Global, options: &ServeArgs, cache: &CacheClient) -> Result<Configured, Problem> {
-        let settings = global.settings()?;
-        let serve = settings.serve(options.keys())?;
+    /// Reads the files that the settings name.
+    fn read(
+        settings: &settings::Settings,
+        options: &ServeArgs,
+        cache: &CacheClient,
+    ) -> Result<Configured, Problem> {
+        let serve = settings.serve()?;
         let connection = SessionOptions {
             session_timeout: serve.session_timeout,
             ..settings.connection()?
@@ -201,7 +230,7 @@ impl Configured {
             cluster: cluster.clone(),
             recipients: settings.recipients(&repository)?,
         };
-        let mut syncer = syncer(&settings, connection, LockWait::default())?;
+        let mut syncer = syncer(settings, connection, LockWait::default())?;
         syncer
             .policy
             .for_daemon(serve.schedule.drift, options.on_drift.asked());
@@ -224,6 +253,7 @@ impl Configured {
                 tokens,
                 tls: certificate(&serve)?,
                 hosts: serve.hosts,
+                base_path: serve.base_path,
                 has_open_metrics: serve.has_open_metrics,
                 reader: Arc::new(reader),
             },
@@ -241,11 +271,23 @@ impl Running {
             return Err(Problem::configuration(text).with_hint("restart it, or put `listen` in [serve] back"));
         }
         self.handle.configure(configured.settings);
-        self.hooks.replace(&configured.hooks);
-        self.audience.send_replace(configured.audience);
-        let old = self.reception.send_replace(configured.reception);
-        tokio::spawn(async move { old.reader.close().await });
+        self.publish(configured.hooks, configured.reception, configured.audience);
         Ok(())
+    }
+
+    /// Takes new tokens, secrets and certificates; the daemon keeps its caches unless its own credentials have changed.
+    fn renew(&self, configured: Configured) {
+        if self.audience.borrow().connection != configured.audience.connection {
+            self.handle.configure(configured.settings);
+        }
+        self.publish(configured.hooks, configured.reception, configured.audience);
+    }
+
+    fn publish(&self, hooks: Hooks, reception: Reception, audience: Audience) {
+        self.hooks.replace(&hooks);
+        self.audience.send_replace(audience);
+        let old = self.reception.send_replace(reception);
+        tokio::spawn(async move { old.reader.close().await });
     }
 }
 
@@ -260,7 +302,9 @@ fn certificate(serve: &ServeSettings) -> Result<Option<Tls>, Problem> {
 /// Serves until a signal arrives.
 pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
     let (cache, borrowers) = CacheClient::new();
-    let configured = Configured::read(global, options, &cache)?;
+    let settings = options.settings(global)?;
+    let files = ChangedFiles::new(settings.credential_files());
+    let configured = Configured::read(&settings, options, &cache)?;
     if options.check {
         return report_checked(global);
     }
@@ -299,7 +343,7 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
             daemon.lending(borrowers).run(&cancel),
             server::serve(listener, site, &cancel),
             notify(&handle, running.audience.subscribe(), &cancel),
-            cancel.run_until_cancelled(reload(reloads, global, options, &running)),
+            cancel.run_until_cancelled(reload(reloads, (settings, files), global, options, &running)),
             report_to_manager(handle.published()),
             print(notices, log)
         );
@@ -307,21 +351,36 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
     })
 }
 
-/// Reads the configuration again at each SIGHUP. One that can't be used changes nothing.
-async fn reload(mut signals: Signal, global: &Global, options: &ServeArgs, running: &Running) {
-    while signals.recv().await.is_some() {
-        service_manager::reloading();
-        let read = Configured::read(global, options, &running.cache);
-        let text = match read.and_then(|configured| running.take(configured)) {
-            Ok(()) => "The configuration was read again.",
-            Err(problem) => {
-                say::problem(&problem);
-                "The configuration can't be used: the one before still counts."
+/// Reads the configuration again at each SIGHUP, and the files with credentials when they change. What cannot be used
+/// changes nothing.
+async fn reload(
+    mut signals: Signal,
+    (mut settings, mut files): (settings::Settings, ChangedFiles),
+    global: &Global,
+    options: &ServeArgs,
+    running: &Running,
+) {
+    loop {
+        let (read, done, failed) = tokio::select! {
+            Some(()) = signals.recv() => {
+                service_manager::reloading();
+                let read = options.settings(global).and_then(|new| {
+                    let watched = ChangedFiles::new(new.credential_files());
+                    running.take(Configured::read(&new, options, &running.cache)?)?;
+                    (settings, files) = (new, watched);
+                    Ok(())
+                });
+                service_manager::ready();
+                (read, "The configuration was read again.", "The configuration can't be used: the one before still counts.")
+            }
+            () = files.changed() => {
+                let read = Configured::read(&settings, options, &running.cache).map(|configured| running.renew(configured));
+                (read, "Changed tokens, secrets or certificates were reloaded.", "A changed token, secret or certificate cannot be used, so the previous ones stay.")
             }
         };
+        let text = read.inspect_err(say::problem).map_or(failed, |()| done);
         say::say(text);
         running.handle.note(Note::new(ActivityKind::Configuration, text));
-        service_manager::ready();
     }
 }
 

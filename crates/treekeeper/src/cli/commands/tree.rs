@@ -1,6 +1,7 @@
 //! `tree`: the live tree for people, or as one line of JSON.
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::remedy::Fix;
@@ -40,8 +41,8 @@ pub struct TreeArgs {
 }
 
 /// What a program learns beside the tree.
-#[derive(Serialize)]
-struct TreeReply<'a> {
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct TreeReply<'a> {
     path: &'a str,
     /// How many znodes may not be read.
     unread: usize,

@@ -3,28 +3,40 @@
 mod payload;
 mod signature;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
-use axum::body::Bytes;
+use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use tokio::time::timeout;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
 
-use super::Site;
+use super::{Site, answer};
 use crate::controller::Note;
+use crate::progress::NOTE;
 use payload::Aim;
+use signature::Verifier;
 
 pub use payload::Followed;
 pub use signature::HookSecrets;
+pub(super) use signature::Refusal;
 
+/// The largest body; GitHub sends up to 25 MB.
+const BODY_BYTES_MAX: usize = 25 << 20;
+/// How much of a body is kept. A larger push causes a fetch, whatever branch it is about.
+const KEPT_BYTES_MAX: usize = 1 << 20;
+/// How long a body may take, and how long its sender may be silent.
+pub(super) const BODY_MAX: Duration = Duration::from_secs(60);
+const SILENT_MAX: Duration = Duration::from_secs(5);
 /// The shortest time between two activities about webhooks.
 const NOTE_PAUSE: Duration = Duration::from_secs(10);
 /// Deliveries that are known again.
@@ -130,6 +142,8 @@ struct Seen {
     wrong_since: Instant,
     /// When a webhook was last listed among the activities.
     noted: Option<Instant>,
+    /// The causes of refusals that were logged since the last valid webhook.
+    logged: BTreeSet<Refusal>,
 }
 
 impl Hooks {
@@ -141,6 +155,7 @@ impl Hooks {
             wrong: 0,
             wrong_since: Instant::now(),
             noted: None,
+            logged: BTreeSet::new(),
         };
         Hooks {
             rules: HookRules(Arc::new(RwLock::new((secrets, followed)))),
@@ -174,11 +189,21 @@ impl Hooks {
     }
 
     pub(super) fn judge(&self, headers: &HeaderMap, body: &[u8], now: i64) -> Verdict {
+        let mut verifier = self.verifier(headers, now);
+        verifier.update(body);
+        self.conclude(headers, verifier.verify().is_ok(), body)
+    }
+
+    fn verifier(&self, headers: &HeaderMap, now: i64) -> Verifier {
         let rules = self.rules.0.read().unwrap_or_else(PoisonError::into_inner);
-        let (secrets, followed) = &*rules;
-        let verdict = match secrets.verify(headers, body, now) {
+        rules.0.verifier(headers, now)
+    }
+
+    fn conclude(&self, headers: &HeaderMap, is_verified: bool, body: &[u8]) -> Verdict {
+        let rules = self.rules.0.read().unwrap_or_else(PoisonError::into_inner);
+        let verdict = match is_verified {
             false => self.seen().wrong(),
-            true => match followed.aim(body) {
+            true => match rules.1.aim(body) {
                 Aim::OtherBranch => Verdict::OtherBranch,
                 Aim::OtherRepository => Verdict::OtherRepository,
                 Aim::Followed => self.seen().delivered(headers),
@@ -238,8 +263,26 @@ impl Seen {
 
 /// Looks at the branch if the request is signed and may be about it. What is signed is answered with 202 always: a forge
 /// disables hooks that fail.
-pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, body: Bytes) -> Response {
-    let verdict = site.hooks.judge(&headers, &body, Timestamp::now().as_second());
+pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, body: Body) -> Response {
+    let mut verifier = site.hooks.verifier(&headers, Timestamp::now().as_second());
+    let kept = match read(body, &mut verifier).await {
+        Ok(kept) => kept,
+        Err(refusal) => {
+            site.log_refusal(refusal);
+            let status = if refusal == Refusal::TooLarge {
+                StatusCode::PAYLOAD_TOO_LARGE
+            } else {
+                StatusCode::REQUEST_TIMEOUT
+            };
+            return answer::refusal(status, &format!("the webhook is refused: {refusal}"), None);
+        }
+    };
+    let verified = verifier.verify();
+    match verified {
+        Ok(()) => site.hooks.seen().logged.clear(),
+        Err(refusal) => site.log_refusal(refusal),
+    }
+    let verdict = site.hooks.conclude(&headers, verified.is_ok(), &kept);
     if verdict == Verdict::Accepted {
         site.handle.hook();
         if site.hooks.seen().is_worth_a_note() {
@@ -248,6 +291,39 @@ pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, b
         }
     }
     verdict.answer().into_response()
+}
+
+/// Passes a body to the verifier, and returns its beginning.
+async fn read(body: Body, verifier: &mut Verifier) -> Result<Vec<u8>, Refusal> {
+    let (mut parts, mut kept, mut bytes) = (body.into_data_stream(), Vec::new(), 0);
+    while let Some(part) = timeout(SILENT_MAX, parts.next())
+        .await
+        .map_err(|_| Refusal::Incomplete)?
+    {
+        let part = part.map_err(|_| Refusal::Incomplete)?;
+        bytes += part.len();
+        if bytes > BODY_BYTES_MAX {
+            return Err(Refusal::TooLarge);
+        }
+        verifier.update(&part);
+        if bytes <= KEPT_BYTES_MAX {
+            kept.extend_from_slice(&part);
+        }
+    }
+    Ok(kept)
+}
+
+impl Site {
+    /// Logs the first refusal of each cause: otherwise pushes only seem slow.
+    pub(super) fn log_refusal(&self, refusal: Refusal) {
+        if self.hooks.seen().logged.insert(refusal) {
+            tracing::warn!(target: NOTE, "a webhook was refused: {refusal}");
+            self.handle.note(Note::new(
+                ActivityKind::Hook,
+                format!("A webhook was refused: {refusal}."),
+            ));
+        }
+    }
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ impl Followed {
     /// Returns what is followed.
     pub fn new(branch: Option<&str>, path: Option<String>) -> Followed {
         Followed {
-            branch: branch.map(str::to_owned),
+            branch: branch.map(|name| branch_name(name).to_owned()),
             path,
         }
     }
@@ -57,13 +57,16 @@ impl Followed {
     }
 
     fn is_on(&self, reference: &str) -> bool {
-        match (reference.strip_prefix("refs/heads/"), &self.branch) {
-            (Some(branch), Some(own)) => branch == own,
-            (Some(_), None) => true,
-            // A tag.
-            (None, _) => false,
-        }
+        let name = branch_name(reference);
+        self.branch
+            .as_ref()
+            .map_or(!name.starts_with("refs/"), |own| name == own)
     }
+}
+
+/// Returns a branch's name without `refs/heads/`; tags and other refs keep their full names.
+fn branch_name(reference: &str) -> &str {
+    reference.strip_prefix("refs/heads/").unwrap_or(reference)
 }
 
 /// The parts of payloads that name a branch or a repository.

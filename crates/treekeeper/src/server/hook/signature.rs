@@ -1,6 +1,6 @@
 //! Signatures of webhooks: how each forge proves that it knows the secret.
 
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, HeaderValue};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
@@ -31,52 +31,108 @@ const SKEW_MAX: u64 = 300;
 #[derive(Clone, Default)]
 pub struct HookSecrets(Vec<Vec<u8>>);
 
+/// Why a webhook is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub(in crate::server) enum Refusal {
+    #[error("no secret is configured; set `secret` in [webhook]")]
+    NoSecret,
+    #[error("it has no signature; set the secret of [webhook] in the forge")]
+    Unsigned,
+    #[error("its signature does not match the secret of [webhook]")]
+    WrongSecret,
+    #[error("its timestamp is more than five minutes off; check the clocks")]
+    Old,
+    #[error("it has more than 25 MB")]
+    TooLarge,
+    #[error("its body did not arrive in time")]
+    Incomplete,
+    #[error("its Host header is not among `hosts` in [serve]")]
+    OtherHost,
+}
+
+/// Verifies one request while its body arrives.
+pub(super) struct Verifier {
+    /// Whether the headers have a secret itself.
+    is_known: bool,
+    /// For each secret and scheme, the signatures that the request has.
+    checks: Vec<(Hmac<Sha256>, Vec<Vec<u8>>)>,
+    otherwise: Refusal,
+}
+
+impl Verifier {
+    /// Takes the next part of the body.
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        self.checks.iter_mut().for_each(|(mac, _)| mac.update(bytes));
+    }
+
+    /// Checks that the request proves that it knows one of the secrets.
+    pub(super) fn verify(&self) -> Result<(), Refusal> {
+        let matches = |(mac, given): &(Hmac<Sha256>, Vec<Vec<u8>>)| {
+            given.iter().any(|given| mac.clone().verify_slice(given).is_ok())
+        };
+        if self.is_known || self.checks.iter().any(matches) {
+            Ok(())
+        } else {
+            Err(self.otherwise)
+        }
+    }
+}
+
 impl HookSecrets {
     /// Returns the secrets; without any, no webhook is accepted.
     pub fn new(secrets: impl IntoIterator<Item = String>) -> HookSecrets {
         HookSecrets(secrets.into_iter().map(String::into_bytes).collect())
     }
 
-    /// Returns whether a request proves that it knows one of the secrets; `now` is in seconds since 1970.
-    pub(super) fn verify(&self, headers: &HeaderMap, body: &[u8], now: i64) -> bool {
-        let mut signatures = SIGNATURES.iter().filter_map(|name| headers.get(*name));
+    /// Begins to verify a request with these headers; `now` is in seconds since 1970.
+    pub(super) fn verifier(&self, headers: &HeaderMap, now: i64) -> Verifier {
         let token = headers.get(TOKEN);
-        signatures.any(|value| self.signed(value.as_bytes(), body))
-            || token.is_some_and(|token| self.knows(token.as_bytes()))
-            || self.signed_with_time(headers, body, now)
-    }
-
-    /// Returns whether one of the signatures is for this id, time and body, and the time is now.
-    fn signed_with_time(&self, headers: &HeaderMap, body: &[u8], now: i64) -> bool {
-        let (Some(id), Some(timestamp)) = (headers.get(ID), headers.get(TIMESTAMP)) else {
-            return false;
+        let signatures = SIGNATURES
+            .iter()
+            .filter_map(|name| headers.get(*name).map(HeaderValue::as_bytes));
+        let is_signed = token.is_some()
+            || signatures.clone().next().is_some()
+            || headers.contains_key(STANDARD_SIGNATURE);
+        let given: Vec<Vec<u8>> = signatures
+            .filter_map(|value| from_hex(value.strip_prefix(b"sha256=").unwrap_or(value)))
+            .collect();
+        let macs = self
+            .0
+            .iter()
+            .filter(|_| !given.is_empty())
+            .filter_map(|secret| mac(secret, b""));
+        let mut verifier = Verifier {
+            is_known: token.is_some_and(|token| self.knows(token.as_bytes())),
+            checks: macs.map(|mac| (mac, given.clone())).collect(),
+            otherwise: match (self.0.is_empty(), is_signed) {
+                (true, _) => Refusal::NoSecret,
+                (_, false) => Refusal::Unsigned,
+                (_, true) => Refusal::WrongSecret,
+            },
+        };
+        let (Some(id), Some(timestamp), false) = (headers.get(ID), headers.get(TIMESTAMP), self.0.is_empty())
+        else {
+            return verifier;
         };
         let sent = timestamp.to_str().ok().and_then(|text| text.parse::<i64>().ok());
         if sent.is_none_or(|sent| sent.abs_diff(now) > SKEW_MAX) {
-            return false;
+            verifier.otherwise = Refusal::Old;
+            return verifier;
         }
-        let signed = [id.as_bytes(), b".", timestamp.as_bytes(), b".", body].concat();
+        let start = [id.as_bytes(), b".", timestamp.as_bytes(), b"."].concat();
         let given = headers.get_all(STANDARD_SIGNATURE).into_iter();
         let given = given.flat_map(|value| value.as_bytes().split(|byte| *byte == b' '));
         let given: Vec<Vec<u8>> = given
             .filter_map(|text| STANDARD.decode(text.strip_prefix(b"v1,")?).ok())
             .collect();
-        let keys = self.0.iter().filter_map(|secret| {
-            let key = secret.strip_prefix(STANDARD_SECRET)?;
-            STANDARD.decode(key).ok()
-        });
-        let mut macs = keys.filter_map(|key| mac(&key, &signed));
-        macs.any(|mac| given.iter().any(|given| mac.clone().verify_slice(given).is_ok()))
-    }
-
-    fn signed(&self, value: &[u8], body: &[u8]) -> bool {
-        let digits = value.strip_prefix(b"sha256=").unwrap_or(value);
-        let Some(signature) = from_hex(digits) else {
-            return false;
-        };
-        let is_by =
-            |secret: &Vec<u8>| mac(secret, body).is_some_and(|mac| mac.verify_slice(&signature).is_ok());
-        self.0.iter().any(is_by)
+        let keys = self
+            .0
+            .iter()
+            .filter_map(|secret| STANDARD.decode(secret.strip_prefix(STANDARD_SECRET)?).ok());
+        verifier
+            .checks
+            .extend(keys.filter_map(|key| Some((mac(&key, &start)?, given.clone()))));
+        verifier
     }
 
     /// Compares hashes, so that the time taken says nothing about the secret.
@@ -101,6 +157,15 @@ fn mac(secret: &[u8], text: &[u8]) -> Option<Hmac<Sha256>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl HookSecrets {
+        /// Verifies a body that arrives byte by byte.
+        fn verify(&self, headers: &HeaderMap, body: &[u8], now: i64) -> bool {
+            let mut verifier = self.verifier(headers, now);
+            body.chunks(1).for_each(|byte| verifier.update(byte));
+            verifier.verify().is_ok()
+        }
+    }
 
     /// GitHub's documented example.
     const SECRET: &str = "It's a Secret to Everybody";

@@ -41,11 +41,9 @@ fn a_server_that_goes_is_missed_and_found_again() {
     wait("the message", || {
         browser.text().contains("The server does not answer")
     });
-    // Sessions were in its memory: whoever comes back logs in again.
     site.restart();
-    wait("the login", || browser.text().contains("Your login has ended"));
-    site.log_in(browser, "operator");
     wait("the page", || !browser.text().contains("does not answer"));
+    assert!(!browser.text().contains("Your login has ended"));
 }
 
 #[test]

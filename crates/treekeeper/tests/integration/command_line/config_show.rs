@@ -25,11 +25,11 @@ fn without_files_everything_is_a_default() {
     bump = "commit"                              # default
     repair = false                               # default
     # on_drift                                   # not set: "overwrite", and "keep" for a daemon that reports drift
-    # cluster                                    # not set: the connection string
-    notify = []                                  # default
     mount = []                                   # default
     after_sync = []                              # default
     before_sync = []                             # default
+    # cluster                                    # not set: the connection string
+    notify = []                                  # default
 
     [git]
     # url                                        # not set: commands that read the repository need it
@@ -95,7 +95,7 @@ fn without_files_everything_is_a_default() {
     allow_plaintext = false                      # default
     acl = "inherit"                              # default
 
-    [auth.tls]
+    # [auth.tls]
     # ca                                         # not set: no TLS, or the system's authorities
     # certificate                                # not set: no client certificate
     # key                                        # not set: no client certificate
@@ -111,6 +111,7 @@ fn without_files_everything_is_a_default() {
     # tokens                                     # not set: this machine may read, and nobody may do more
     hosts = []                                   # default
     allow_plaintext = false                      # default
+    # base_path                                  # not set
     metrics = "token"                            # default
 
     [serve.tls]
@@ -133,10 +134,6 @@ fn without_files_everything_is_a_default() {
     # metrics                                    # not set: no port is opened
     file = []                                    # default
 
-    [webhook]
-    # secret                                     # not set: no webhook is accepted
-    # previous                                   # not set
-
     [commit_status]
     # forge                                      # not set: no statuses
     # url                                        # not set: the forge's own address
@@ -144,6 +141,10 @@ fn without_files_everything_is_a_default() {
     # repository                                 # not set: the one that git.url names
     success = "converged"                        # default
     # link                                       # not set
+
+    [webhook]
+    # secret                                     # not set: no webhook is accepted
+    # previous                                   # not set
     "#);
 }
 
@@ -285,4 +286,26 @@ fn a_check_reports_everything_that_cannot_be_used() {
     warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
     error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: this is not what auth.digest takes; it may be secret and is not shown
     "#);
+}
+
+#[test]
+fn what_is_shown_is_a_configuration_with_the_same_values() {
+    let treekeeper = Treekeeper::offline();
+    let secret = treekeeper
+        .file("secret", "a secret of some length")
+        .display()
+        .to_string();
+    let text = format!(
+        "cluster = 'a \"b\"'\n[git]\npath = ['base', 'prod']\n[webhook]\nsecret = {{ file = {secret:?} }}\n\
+         [[notify]]\ncommand = ['true']\n[serve]\npoll = '90s'\n"
+    );
+    treekeeper.file("first.toml", text);
+    let values = |file: &str| -> (toml::Table, String) {
+        let shown = treekeeper.stdout(&["--config", file, "config", "show"]);
+        (shown.parse().expect("TOML"), shown)
+    };
+    let (first, shown) = values("first.toml");
+    treekeeper.file("second.toml", shown);
+    assert_eq!(values("second.toml").0, first);
+    assert_eq!(first["cluster"].as_str(), Some("a \"b\""));
 }

@@ -381,6 +381,7 @@ fn name_of_git(error: &GitError) -> &'static str {
         GitError::FetchFailed { .. }
         | GitError::RepositoryMissing { .. }
         | GitError::RemoteShallow { .. }
+        | GitError::RemotePartial { .. }
         | GitError::LimitExceeded { .. } => "fetch-failed",
         GitError::NotFetched { .. }
         | GitError::RepositoryEmpty { .. }

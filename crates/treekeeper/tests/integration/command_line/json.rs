@@ -119,6 +119,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("config-show", 0, "config show"),
     ("config-check", 0, "config check"),
     ("text", 0, "config example"),
+    ("text", 0, "config schema"),
     ("text", 0, "completions bash"),
     ("text", 0, "man"),
     ("text", 0, "man pages"),

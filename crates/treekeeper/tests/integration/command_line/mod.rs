@@ -77,6 +77,7 @@ mod serve_drift;
 mod serve_hostile;
 mod serve_incidents;
 mod serve_orders;
+mod serve_proxied;
 mod serve_reads;
 mod serve_secrets;
 mod serve_status;

@@ -1,6 +1,7 @@
 //! Notifications reach people once they are news, at least once, and hold up nothing.
 
 use std::fs;
+use std::net::TcpListener;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,9 +23,14 @@ fn post(treekeeper: &Treekeeper, name: &str, url: &str) -> String {
     format!("[[notify]]\nname = {name:?}\nurl = \"{url}/canary\"\nsecret = {{ file = {secret:?} }}\n")
 }
 
-/// Returns the events of requests.
+/// Returns the ids of requests, without their random ends.
 fn events(received: &[Received]) -> Vec<String> {
-    let event = |request: &Received| request.json()["id"].as_str().unwrap_or_default().to_owned();
+    let event = |request: &Received| {
+        let (event, random) = request.header("webhook-id").rsplit_once('-').expect("an id");
+        assert_eq!(request.json()["id"], request.header("webhook-id"));
+        assert_eq!(random.len(), 32);
+        event.to_owned()
+    };
     received.iter().map(event).collect()
 }
 
@@ -81,7 +87,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
 #[test]
 fn a_notification_is_sent_until_it_is_answered() {
     let replies = [
-        Reply::Status(500),
+        Reply::Status(404),
         Reply::Lost,
         Reply::Busy,
         Reply::Late,
@@ -93,14 +99,15 @@ fn a_notification_is_sent_until_it_is_answered() {
     assert_eq!(events(&server.wait_for(4)), ["1-synced"; 4]);
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let received = server.wait_for(5);
-    assert_eq!(received[4].json()["id"], "2-synced");
+    assert_eq!(received[0].text, received[3].text);
+    assert_eq!(events(&received[4..]), ["2-synced"]);
     assert_eq!(received[4].json()["commit"], commit);
 }
 
 #[test]
 fn who_refuses_or_hangs_holds_up_nobody() {
     let (gone, hanging, well) = (
-        Receiver::start(&[Reply::Status(404)]),
+        Receiver::start(&[Reply::Status(410)]),
         Receiver::start(&[Reply::Never]),
         Receiver::start(&[Reply::Status(200)]),
     );
@@ -113,7 +120,7 @@ fn who_refuses_or_hangs_holds_up_nobody() {
     let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
     let line = daemon.line_with("gone is notified");
     let line = line.replace(&gone.url, "http://HOST");
-    assert_snapshot!(line, @"warning: gone is notified of nothing more until the configuration is read again: http://HOST answered 404");
+    assert_snapshot!(line, @"warning: gone is notified of nothing more until the configuration is read again: http://HOST answered 410");
     hanging.wait_for(1);
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     desk.wait_for(&commit);
@@ -135,4 +142,73 @@ fn who_comes_next_sends_what_waits() {
             .text("/treekeeper/outbox")
             .contains("\"messages\":[]")
     });
+}
+
+#[test]
+fn ids_differ_between_clusters_and_a_whsec_secret_is_decoded() {
+    let server = Receiver::start(&[Reply::Status(200)]);
+    let desk = || {
+        Desk::configured(SECRET, |treekeeper| {
+            let section = post(treekeeper, "server", &server.url);
+            treekeeper.file("signing-secret", format!("whsec_{}\n", STANDARD.encode([7; 32])));
+            section
+        })
+    };
+    let desks = [desk(), desk()];
+    let _daemons = desks.each_ref().map(|desk| desk.serve(&["--poll", RARELY]));
+    let received = server.wait_for(2);
+    let [id, time] = ["webhook-id", "webhook-timestamp"].map(|name| received[0].header(name));
+    assert_ne!(id, received[1].header("webhook-id"));
+    let signature = mac(&[7; 32], format!("{id}.{time}.{}", received[0].text).as_bytes());
+    assert_eq!(
+        received[0].header("webhook-signature"),
+        format!("v1,{}", STANDARD.encode(signature))
+    );
+}
+
+#[test]
+fn a_redirect_is_followed_within_the_origin_only() {
+    let elsewhere = Receiver::start(&[Reply::Status(200)]);
+    let away = format!("307 x\r\nLocation: {}/canary", elsewhere.url).leak();
+    let replies = [
+        Reply::Full(away, ""),
+        Reply::Full("308 x\r\nLocation: /moved", ""),
+        Reply::Status(200),
+    ];
+    let server = Receiver::start(&replies);
+    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
+    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    let received = server.wait_for(3);
+    assert_eq!(received[2].line, "POST /moved HTTP/1.1");
+    assert_eq!(received[2].text, received[0].text);
+    assert!(elsewhere.received().is_empty());
+}
+
+#[test]
+fn a_proxy_is_used_except_for_no_proxy_and_plain_http_to_loopback() {
+    let (proxy, plain) = (
+        Receiver::start(&[Reply::Status(502)]),
+        Receiver::start(&[Reply::Status(200)]),
+    );
+    let excepted = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = excepted.local_addr().unwrap().port();
+    let mut desk = Desk::configured(SECRET, |treekeeper| {
+        post(treekeeper, "proxied", "https://127.0.0.1:1")
+            + &post(treekeeper, "plain", &plain.url)
+            + &post(treekeeper, "excepted", &format!("https://localhost:{port}"))
+    });
+    for (name, value) in [
+        ("HTTPS_PROXY", &*proxy.url),
+        ("http_proxy", &proxy.url),
+        ("NO_PROXY", "a.example,localhost"),
+    ] {
+        desk.treekeeper = desk.treekeeper.with_environment(name, value);
+    }
+    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    assert_eq!(plain.wait_for(1)[0].line, "POST /canary HTTP/1.1");
+    excepted.set_nonblocking(true).unwrap();
+    wait("a direct connection", || excepted.accept().is_ok());
+    for request in proxy.wait_for(1) {
+        assert_eq!(request.line, "CONNECT 127.0.0.1:1 HTTP/1.1");
+    }
 }

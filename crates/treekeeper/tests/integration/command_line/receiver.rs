@@ -12,6 +12,8 @@ use treekeeper_testkit::waiting::wait;
 #[derive(Clone, Copy)]
 pub enum Reply {
     Status(u16),
+    /// A status with its headers, and a body.
+    Full(&'static str, &'static str),
     /// Too much was asked: the next request may come after a second.
     Busy,
     /// The answer comes after a second.
@@ -102,7 +104,12 @@ fn answer(stream: TcpStream, reply: Reply, received: &Mutex<Vec<Received>>) {
         text: String::from_utf8(body).expect("UTF-8"),
     });
     let mut stream = &stream;
+    let mut text = "";
     let head = match reply {
+        Reply::Full(head, body) => {
+            text = body;
+            head.to_owned()
+        }
         Reply::Status(status) => format!("{status} x"),
         Reply::Busy => "429 x\r\nRetry-After: 1".to_owned(),
         Reply::Late => {
@@ -117,5 +124,6 @@ fn answer(stream: TcpStream, reply: Reply, received: &Mutex<Vec<Received>>) {
         }
     };
     // Nobody may be there to read it.
-    let _ = stream.write_all(format!("HTTP/1.1 {head}\r\nContent-Length: 0\r\n\r\n").as_bytes());
+    let _ = stream
+        .write_all(format!("HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n{text}", text.len()).as_bytes());
 }

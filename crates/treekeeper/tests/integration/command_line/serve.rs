@@ -298,7 +298,7 @@ fn requests_that_are_not_meant_for_it_are_refused() {
     assert_eq!(request(&address, read, "").0, 405);
     let unsigned = "POST /hooks/git HTTP/1.1\r\nHost: localhost";
     assert_eq!(request(&address, unsigned, "{}").0, 401);
-    let long = "x".repeat(1024 * 1024 + 1);
+    let long = "x".repeat(25 * 1024 * 1024 + 1);
     assert_eq!(request(&address, unsigned, &long).0, 413);
 }
 

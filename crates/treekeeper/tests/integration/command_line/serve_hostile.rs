@@ -64,10 +64,10 @@ fn no_request_is_too_strange() {
             "another host in the line",
             read("http://evil.example/api/v1/status", ""),
         ),
-        ("a long path", read(&format!("/{long}"), "")),
+        ("a long path", read(&format!("/{}", long.repeat(5)), "")),
         (
             "a long header",
-            read("/api/v1/status", &format!("X-Long: {long}\r\n")),
+            read("/api/v1/status", &format!("X-Long: {}\r\n", long.repeat(5))),
         ),
         ("many headers", read("/api/v1/status", &many)),
         ("a folded header", read("/api/v1/status", "X-A: b\r\n c\r\n")),

@@ -1,6 +1,9 @@
 //! Commit statuses, as each forge takes them.
 
+use std::time::{Duration, Instant};
+
 use serde_json::{Value, json};
+use treekeeper_testkit::waiting::wait;
 
 use super::receiver::{Received, Receiver, Reply};
 use super::serve::{Desk, SECRET};
@@ -60,7 +63,7 @@ fn every_forge_gets_a_status_in_its_way() {
     );
     said(
         "gitlab",
-        json!({"state": "success", "name": context, "description": "Deployed."}),
+        json!({"state": "success", "name": context, "description": "Deployed.", "ref": "main"}),
         "/api/v4/projects/acme%2Ftrees/statuses/COMMIT",
         ("private-token", TOKEN.to_owned()),
     );
@@ -77,7 +80,7 @@ fn every_forge_gets_a_status_in_its_way() {
 
 #[test]
 fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
-    // One that is refused alone, as GitLab refuses a status that it has, and one that is answered later.
+    // One is refused for good, and one is taken later.
     let replies = [Reply::Status(400), Reply::Status(500), Reply::Status(201)];
     let server = Receiver::start(&replies);
     let desk = desk("github", &server);
@@ -95,4 +98,66 @@ fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
     let (state, why) = last(5);
     assert_eq!(state, "failure");
     assert!(why.as_str().is_some_and(|why| why.contains("app.zk:2")), "{why}");
+}
+
+#[test]
+fn a_rate_limit_is_waited_out() {
+    for head in [
+        "403 x\r\nRetry-After: 2",
+        "403 x\r\nx-ratelimit-remaining: 0\r\nx-ratelimit-reset: 2",
+    ] {
+        let server = Receiver::start(&[Reply::Full(head, "API rate limit exceeded"), Reply::Status(201)]);
+        let desk = desk("github", &server);
+        let began = Instant::now();
+        let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+        let received = server.wait_for(2);
+        assert!(began.elapsed() >= Duration::from_secs(2), "{head}");
+        assert_eq!(received[0].text, received[1].text);
+    }
+}
+
+#[test]
+fn a_refused_token_is_replaced_without_a_reload() {
+    let server = Receiver::start(&[Reply::Status(401)]);
+    let desk = desk("github", &server);
+    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    server.wait_for(1);
+    desk.treekeeper.file("token", "renewed\n");
+    let is_renewed = |request: &Received| request.header("authorization") == "Bearer renewed";
+    wait("the new token", || server.received().iter().any(is_renewed));
+}
+
+#[test]
+fn a_commit_that_the_forge_does_not_know_holds_up_no_other() {
+    let server = Receiver::start(&[Reply::Status(404)]);
+    let desk = desk("gitea", &server);
+    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    server.wait_for(1);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let is_next = |request: &Received| request.line.contains(&commit);
+    wait("the next status", || server.received().iter().any(is_next));
+}
+
+#[test]
+fn gitlab_gets_only_the_transitions_that_it_allows() {
+    let server = Receiver::start(&[Reply::Status(201)]);
+    let desk = desk("gitlab", &server);
+    let (_daemon, _) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    server.wait_for(1);
+    let first = desk.version();
+    desk.session.create("/hosts/one", br#"{"version":"older"}"#);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let states = || -> Vec<Value> {
+        let of_commit = server
+            .received()
+            .into_iter()
+            .filter(|request| request.line.contains(&commit));
+        of_commit.map(|request| state(&request).0).collect()
+    };
+    wait("the blocked commit", || states().len() == 1);
+    desk.session.set("/hosts/one", first.as_bytes());
+    wait("the deployed commit", || states().len() == 2);
+    desk.session.set("/hosts/one", desk.version().as_bytes());
+    wait("the converged commit", || states().len() == 3);
+    assert_eq!(states(), ["pending", "running", "success"]);
 }

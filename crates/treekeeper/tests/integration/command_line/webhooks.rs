@@ -134,3 +134,63 @@ fn a_push_to_another_branch_makes_no_look() {
     desk.wait_for(&commit);
     wait("the second look", || looks(2));
 }
+
+#[test]
+fn a_branch_and_its_full_ref_are_the_same() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--branch", "refs/heads/main"]);
+    let token = [format!("X-Gitlab-Token: {SECRET}")];
+    assert_eq!(deliver(&address, &token, GITLAB), (202, "looking\n".to_owned()));
+}
+
+#[test]
+fn a_push_of_25_megabytes_is_verified_to_its_end() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let body = format!(
+        r#"{{"ref":"refs/heads/main","commits":"{}"}}"#,
+        "x".repeat(25_000_000)
+    );
+    let signature = [format!("X-Hub-Signature-256: sha256={}", signed(&body))];
+    assert_eq!(
+        deliver(&address, &signature, &body),
+        (202, "looking\n".to_owned())
+    );
+    assert_eq!(deliver(&address, &signature, &(body + " ")).0, 401);
+}
+
+#[test]
+fn the_first_refusal_of_each_cause_is_logged() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    for header in [
+        "X-Gitlab-Token: wrong",
+        "X-Gitlab-Token: wrong",
+        "X-GitHub-Event: push",
+    ] {
+        assert_eq!(deliver(&address, &[header.to_owned()], "{}").0, 401);
+    }
+    let said = daemon.messages_until_ended("-TERM");
+    let causes: Vec<&str> = said
+        .lines()
+        .filter_map(|line| Some(line.split_once("webhook was refused: ")?.1))
+        .collect();
+    assert_eq!(
+        causes,
+        [
+            "its signature does not match the secret of [webhook]",
+            "it has no signature; set the secret of [webhook] in the forge"
+        ]
+    );
+}
+
+#[test]
+fn a_new_secret_counts_without_a_reload() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    desk.treekeeper
+        .file("hook-secret", "another secret of some length");
+    daemon.line_with("were reloaded");
+    let sent = |secret: &str| deliver(&address, &[format!("X-Gitlab-Token: {secret}")], "{}").0;
+    assert_eq!((sent(SECRET), sent("another secret of some length")), (401, 202));
+}

@@ -1,0 +1,91 @@
+//! The keys about credentials and secrets.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+
+/// What is not printed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct SecretKeys {
+    /// Parts of property names whose values are not printed, beside the built-in ones such as password: ["pin"].
+    pub names: Vec<String>,
+}
+
+/// Identity and credentials for ZooKeeper. Secrets are never in this file: it says where they are, as { file =
+/// "/etc/treekeeper/digest" } or { env = "NAME" }.
+#[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct AuthKeys {
+    /// Where user:password of the digest scheme is.
+    ///
+    /// Not set: no credentials.
+    #[schemars(example = SecretPlace::File("/etc/treekeeper/digest".into()))]
+    pub digest: Option<SecretPlace>,
+    /// Where user:password of SASL DIGEST-MD5 is.
+    ///
+    /// Not set: no credentials.
+    #[schemars(example = SecretPlace::File("/etc/treekeeper/sasl".into()))]
+    pub sasl: Option<SecretPlace>,
+    /// Allows sending credentials to other machines without TLS.
+    pub allow_plaintext: bool,
+    /// The ACL of new znodes: "inherit" is that of their parent, "open" gives everybody every right, "creator" only
+    /// treekeeper, and a list such as ["world:anyone:r", "auth::cdrwa"] is what it says. Those of existing znodes are
+    /// never changed.
+    #[default(AclKey::Word(AclWord::Inherit))]
+    pub acl: AclKey,
+    pub tls: Option<TlsKeys>,
+}
+
+/// TLS to ZooKeeper, with PEM files; an empty section trusts the authorities that the system trusts.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct TlsKeys {
+    /// The authorities that signed the servers' certificates.
+    ///
+    /// Not set: no TLS, or the system's authorities.
+    #[schemars(example = &"/etc/treekeeper/ca.pem")]
+    pub ca: Option<PathBuf>,
+    /// The client's certificate chain.
+    ///
+    /// Not set: no client certificate.
+    #[schemars(example = &"/etc/treekeeper/client.pem")]
+    pub certificate: Option<PathBuf>,
+    /// The client's private key.
+    ///
+    /// Not set: no client certificate.
+    #[schemars(example = &"/etc/treekeeper/client.key")]
+    pub key: Option<PathBuf>,
+}
+
+/// Where a secret is stored.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase", deny_unknown_fields)]
+pub enum SecretPlace {
+    File(PathBuf),
+    /// An environment variable.
+    Env(String),
+}
+
+/// `acl`: a word or a list of entries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum AclKey {
+    Word(AclWord),
+    /// Entries such as `world:anyone:r`.
+    Entries(Vec<String>),
+}
+
+/// `acl`, if it is a word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum AclWord {
+    /// The ACL of the parent.
+    Inherit,
+    /// Everyone may do everything, as with the original.
+    Open,
+    /// Only treekeeper's own identity.
+    Creator,
+}

@@ -1,0 +1,59 @@
+//! The logins that people have ended before their time, shared among the replicas until they would have expired.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use treekeeper_core::exchange::{Client, create_own};
+use treekeeper_core::operation::Timestamp;
+use treekeeper_core::reconciler::LOGOUTS_PATH;
+
+use crate::zk::{Session, SessionOptions, ZkError};
+
+/// More than this many are not kept: those that expire first are forgotten.
+const LOGOUTS_MAX: usize = 10_000;
+
+/// The ids of logins; each begins with its end in seconds since 1970 and a hyphen. Clones share them.
+#[derive(Clone, Default)]
+pub struct Logouts(Arc<Mutex<BTreeSet<String>>>);
+
+impl Logouts {
+    /// Returns whether a login was ended.
+    pub fn contains(&self, id: &str) -> bool {
+        self.lock().contains(id)
+    }
+
+    /// Ends a login here at once, and on the other replicas through ZooKeeper.
+    pub(super) async fn add(&self, id: String, connection: &SessionOptions) -> Result<(), ZkError> {
+        self.extend([id.clone()]);
+        let session = Session::open(connection).await?;
+        create_own(&session, &format!("{LOGOUTS_PATH}/{id}"), b"").await?;
+        self.read(&session).await?;
+        for old in session.children(LOGOUTS_PATH).await? {
+            if self.lock().first().is_none_or(|first| old < *first) {
+                session.delete(&format!("{LOGOUTS_PATH}/{old}")).await?;
+            }
+        }
+        session.close().await;
+        Ok(())
+    }
+
+    /// Adds those of the other replicas.
+    pub(super) async fn read(&self, session: &Session) -> Result<(), ZkError> {
+        self.extend(session.children(LOGOUTS_PATH).await?);
+        Ok(())
+    }
+
+    fn extend(&self, ids: impl IntoIterator<Item = String>) {
+        let (mut all, now) = (self.lock(), Timestamp::now().as_second().to_string());
+        all.extend(ids);
+        // Times of ten digits sort as text.
+        while all.len() > LOGOUTS_MAX || all.first().is_some_and(|first| *first < now) {
+            all.pop_first();
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        // No thread panics while holding the lock.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

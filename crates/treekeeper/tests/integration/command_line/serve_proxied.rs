@@ -1,0 +1,122 @@
+//! `serve` behind a reverse proxy: several replicas, several daemons on one host name, a sub-path, foreign credentials.
+
+use treekeeper_testkit::waiting::wait;
+
+use super::serve::{Desk, RARELY, exchange, request};
+use super::serve_access::{serve, token};
+
+/// Signs in, and returns the cookie as `NAME=VALUE`.
+fn sign_in(address: &str, path: &str, token: &str) -> String {
+    let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost");
+    let answer = exchange(address, &head, &format!("token={token}"));
+    let (_, cookie) = answer.split_once("set-cookie: ").expect("a cookie");
+    cookie.split(';').next().expect("a value").to_owned()
+}
+
+fn ask(address: &str, line: &str, headers: &str) -> (u16, String) {
+    request(
+        address,
+        &format!("{line} HTTP/1.1\r\nHost: localhost\r\n{headers}"),
+        "",
+    )
+}
+
+#[test]
+fn a_login_and_a_logout_count_on_every_replica() {
+    let desk = Desk::new();
+    let token = token(&desk, "vera", "viewer");
+    let ((_one, first), (_other, second)) = (serve(&desk), serve(&desk));
+    for address in [&first, &second] {
+        wait("the first look", || {
+            ask(address, "GET /readyz", "Accept: */*").0 == 200
+        });
+    }
+    let [cookie, kept] = [(); 2].map(|()| format!("Cookie: {}", sign_in(&first, "/login", &token)));
+    let read = |address: &str, cookie: &str| ask(address, "GET /api/v1/status", cookie).0;
+    assert_eq!(read(&second, &cookie), 200);
+    let same = format!("{cookie}\r\nOrigin: http://localhost");
+    assert_eq!(ask(&second, "POST /logout", &same).0, 303);
+    wait("the logout", || read(&first, &cookie) == 401);
+    assert_eq!(read(&first, &kept), 200);
+}
+
+#[test]
+fn two_daemons_on_one_host_name_have_their_own_cookies() {
+    let desks = [Desk::new(), Desk::new()];
+    let [(_one, first, one), (_other, second, other)] = desks.each_ref().map(|desk| {
+        let token = token(desk, "vera", "viewer");
+        let (daemon, address) = serve(desk);
+        let cookie = sign_in(&address, "/login", &token);
+        (daemon, address, cookie)
+    });
+    assert_ne!(one.split('=').next(), other.split('=').next());
+    for address in [&first, &second] {
+        assert_eq!(ask(address, "GET /", &format!("Cookie: {one}; {other}")).0, 200);
+    }
+    assert_eq!(ask(&second, "GET /", &format!("Cookie: {one}")).0, 303);
+}
+
+#[test]
+fn a_proxy_may_add_credentials_of_its_own() {
+    let desk = Desk::new();
+    let token = token(&desk, "vera", "viewer");
+    let (_daemon, address) = serve(&desk);
+    let cookie = sign_in(&address, "/login", &token);
+    let large = "x".repeat(12_000);
+    for theirs in ["Basic YTpi", "Bearer eyJhbGciOiJSUzI1NiJ9.e30.c2ln"] {
+        let headers = format!("Authorization: {theirs}\r\nCookie: proxy={large}");
+        assert_eq!(ask(&address, "GET /", &headers).0, 303, "{theirs}");
+        assert_eq!(
+            ask(&address, "GET /", &format!("{headers}; {cookie}")).0,
+            200,
+            "{theirs}"
+        );
+    }
+}
+
+#[test]
+fn below_a_path_every_link_stays_below_it() {
+    let desk = Desk::new();
+    let (_one, configured) = desk.serve(&["--poll", RARELY, "--base-path", "/zk/"]);
+    let (_other, told) = desk.serve(&["--poll", RARELY]);
+    for (address, path, header) in [
+        (&configured, "/zk/history", "Accept: */*"),
+        (&configured, "/history", "Accept: */*"),
+        (&told, "/history", "X-Forwarded-Prefix: /zk"),
+    ] {
+        let (status, page) = ask(address, &format!("GET {path}"), header);
+        assert_eq!(status, 200, "{path}");
+        let links = page.matches("=\"/").count();
+        assert!(links > 5 && links == page.matches("=\"/zk/").count(), "{page}");
+    }
+    let (_, page) = ask(&told, "GET /history", "X-Forwarded-Prefix: //example.com/\"><b>");
+    assert!(!page.contains("example.com"), "{page}");
+}
+
+/// A subreaper inherits orphans as process 1 does.
+#[test]
+fn as_the_init_process_it_reaps_orphans_and_passes_signals_on() {
+    let desk = Desk::configured("a secret of some length", |_| {
+        "[[notify]]\ncommand = ['sh', '-c', 'true & echo $! > orphan.new; mv orphan.new orphan']\n".to_owned()
+    });
+    let serve = desk.treekeeper.command(&["serve", "--listen", "127.0.0.1:0"]);
+    let script = "import ctypes, os, sys; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0); os.execv(sys.argv[1], sys.argv[1:])";
+    let arguments: Vec<&str> = serve
+        .get_args()
+        .map(|argument| argument.to_str().unwrap())
+        .collect();
+    let python = treekeeper_testkit::runner::Runner::new("python3").with(&[
+        "-c",
+        script,
+        serve.get_program().to_str().unwrap(),
+    ]);
+    let daemon = python.start(&arguments);
+    let orphan = python.home().join("orphan");
+    wait("the notification", || orphan.exists());
+    let process = format!("/proc/{}", std::fs::read_to_string(orphan).unwrap().trim());
+    wait("the orphan to be reaped", || {
+        !std::path::Path::new(&process).exists()
+    });
+    daemon.signal("TERM");
+    daemon.finish().expect(0);
+}

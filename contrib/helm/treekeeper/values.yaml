@@ -40,8 +40,6 @@ ingress:
   host: treekeeper.example.com
   # "/", or a sub-path such as /treekeeper.
   path: /
-  # Adds the annotations that make ingress-nginx strip a sub-path. Set it to false for other controllers.
-  nginxRewrite: true
   # The Secret with the certificate of `host`.
   tlsSecret: ""
   annotations: {}

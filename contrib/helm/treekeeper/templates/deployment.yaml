@@ -48,6 +48,9 @@ spec:
             - {name: TREEKEEPER_SERVE_TOKENS, value: /run/secrets/treekeeper/tokens}
             - {name: TREEKEEPER_SERVE_ALLOW_PLAINTEXT, value: "true"}
             - {name: TREEKEEPER_SERVE_HOSTS, value: {{ include "treekeeper.hosts" . | quote }}}
+            {{- with trimSuffix "/" .Values.ingress.path }}
+            - {name: TREEKEEPER_SERVE_BASE_PATH, value: {{ quote . }}}
+            {{- end }}
             {{- with $secrets.webhook }}
             # Not a file: a mounted Secret is readable by its group, which treekeeper warns about.
             - {name: TREEKEEPER_WEBHOOK_SECRET, value: '{ env = "WEBHOOK_SECRET" }'}

@@ -1,18 +1,10 @@
 {{- if .Values.ingress.enabled }}
 {{- $ingress := .Values.ingress }}
-{{- $prefix := trimSuffix "/" $ingress.path }}
-{{- $rewrites := and $prefix $ingress.nginxRewrite }}
-{{- $annotations := deepCopy $ingress.annotations }}
-{{- if $rewrites }}
-{{- $_ := set $annotations "nginx.ingress.kubernetes.io/use-regex" "true" }}
-{{- $_ = set $annotations "nginx.ingress.kubernetes.io/rewrite-target" "/$2" }}
-{{- $_ = set $annotations "nginx.ingress.kubernetes.io/x-forwarded-prefix" $prefix }}
-{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   {{- include "treekeeper.metadata" . | nindent 2 }}
-  {{- with $annotations }}
+  {{- with $ingress.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -29,13 +21,8 @@ spec:
     - host: {{ quote $ingress.host }}
       http:
         paths:
-          {{- if $rewrites }}
-          - path: {{ printf "%s(/|$)(.*)" $prefix | quote }}
-            pathType: ImplementationSpecific
-          {{- else }}
-          - path: {{ default "/" $prefix | quote }}
+          - path: {{ trimSuffix "/" $ingress.path | default "/" | quote }}
             pathType: Prefix
-          {{- end }}
             backend:
               service:
                 name: {{ include "treekeeper.name" . }}

@@ -107,29 +107,20 @@ fn git_gets_the_https_credentials_for_their_host_only() {
 }
 
 #[test]
-fn only_a_sub_path_is_rewritten() {
+fn a_sub_path_reaches_the_ingress_and_the_daemon() {
     let route = |values: &str| {
         let objects = rendered(&format!("ingress: {{enabled: true, {values}}}"));
-        let ingress = object(&objects, "Ingress");
-        let path = &ingress["spec"]["rules"][0]["http"]["paths"][0];
+        let path = &object(&objects, "Ingress")["spec"]["rules"][0]["http"]["paths"][0];
         let service = &object(&objects, "Service")["metadata"]["name"];
         assert_eq!(&path["backend"]["service"]["name"], service);
-        json!([path["path"], path["pathType"], ingress["metadata"]["annotations"]])
+        let variables = manifests::variables(container(&objects));
+        let base = variables
+            .iter()
+            .find(|(name, _)| *name == "TREEKEEPER_SERVE_BASE_PATH");
+        json!([path["path"], base.map(|(_, value)| value)])
     };
-    assert_eq!(route("path: /"), json!(["/", "Prefix", null]));
-    assert_eq!(
-        route("path: /tk, nginxRewrite: false"),
-        json!(["/tk", "Prefix", null])
-    );
-    let annotations = json!({
-        "nginx.ingress.kubernetes.io/rewrite-target": "/$2",
-        "nginx.ingress.kubernetes.io/use-regex": "true",
-        "nginx.ingress.kubernetes.io/x-forwarded-prefix": "/tk",
-    });
-    assert_eq!(
-        route("path: /tk/"),
-        json!(["/tk(/|$)(.*)", "ImplementationSpecific", annotations])
-    );
+    assert_eq!(route("path: /"), json!(["/", null]));
+    assert_eq!(route("path: /tk/"), json!(["/tk", "/tk"]));
 }
 
 #[test]
@@ -161,15 +152,10 @@ fn rendered(values: &str) -> Vec<Value> {
 }
 
 fn helm(arguments: &[&str], values: &str) -> Output {
-    let parts = std::env::var_os("TREEKEEPER_TEST_PARTS").map(PathBuf::from);
-    let target = Path::new(env!("CARGO_BIN_EXE_treekeeper"))
-        .ancestors()
-        .nth(2)
-        .unwrap();
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("values.yaml");
     fs::write(&file, values).unwrap();
-    Command::new(parts.unwrap_or_else(|| target.join("parts/bin")).join("helm"))
+    Command::new(crate::parts::program("helm"))
         .args(arguments)
         .arg(chart())
         .arg("--values")

@@ -4,6 +4,9 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod gitea;
 mod helm;
 mod linear;
+mod nginx;
+mod parts;
 mod torture;

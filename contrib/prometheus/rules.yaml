@@ -101,7 +101,15 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.sink }} takes no notifications any more"
-          description: The log says what it answered. Correct its configuration and restart treekeeper.
+          description: It answered 410 Gone. Correct its configuration and reload treekeeper.
+      - alert: TreekeeperNotificationRetried
+        expr: max without (instance, pod) (increase(treekeeper_notifications_total{outcome="retried"}[15m])) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Notifications to {{ $labels.sink }} have been failing for an hour"
+          description: The log says what it answered. Check its address and its token.
       - alert: TreekeeperPausedLong
         expr: max without (instance, pod) (treekeeper_paused) == 1
         for: 2h

@@ -77,6 +77,8 @@ tests:
         values: 0+60x240
       - series: treekeeper_notifications_total{instance="a",sink="team",outcome="disabled"}
         values: _x200 1x40
+      - series: treekeeper_notifications_total{instance="a",sink="forge",outcome="retried"}
+        values: 0+1x240
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -103,6 +105,8 @@ tests:
           - labels: '{alertname="TreekeeperNotReconciling"}'
             value: 1
           - labels: '{alertname="TreekeeperNotificationFailed"}'
+            value: 1
+          - labels: '{alertname="TreekeeperNotificationRetried"}'
             value: 1
           - labels: '{alertname="TreekeeperOutOfSync"}'
             value: 1

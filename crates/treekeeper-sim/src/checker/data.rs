@@ -54,10 +54,10 @@ impl Checker {
 
     /// Returns what a transaction is about to overwrite that no commit has.
     pub(super) fn not_in_git(&mut self, operation: Operation, transaction: &Transaction) -> Vec<Copy> {
-        let observed = self.records[operation.0].observed.1;
+        let observed = self.records[operation.0].observed.0;
         let changes = transaction.changes.iter().filter(|it| self.is_of_the_tree(it));
         let overwritten = changes.filter_map(|change| self.mirror.nodes.get_key_value(path_of(change)));
-        // Data versions repeat after a znode was created again, or the servers were restored.
+        // Data versions repeat if a znode was created again, or the servers were restored, since the reading began.
         let seen = overwritten.filter(|(_, node)| node.created.max(self.mirror.restored) <= observed);
         let mut copies: Vec<Copy> = seen
             .map(|(path, node)| (path.clone(), node.data.to_vec()))

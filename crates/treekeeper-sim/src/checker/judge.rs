@@ -151,7 +151,8 @@ impl Checker {
         }
         let record = &self.records[operation.0];
         let has_read_it = record.stop_read == Some(self.mirror.nodes[HOSTS].version);
-        if !(record.permit.force && has_read_it) {
+        // After a restore, a stop can bring the very data versions back that the operation expects.
+        if !(record.permit.force && has_read_it) && record.restored.is_none() {
             self.blame("I4", format!("operation {} writes after ALL STOP", operation.0));
         }
     }

@@ -7,6 +7,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
+use strum::{IntoStaticStr, VariantArray};
 
 use crate::model::{from_hex, hex, hmac};
 
@@ -16,33 +17,33 @@ pub const PREFIX: &str = "tk_";
 const NAME_BYTES_MAX: usize = 64;
 
 /// What the holder of a token may do: each role may also do what those before it may.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    serde::Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+    VariantArray,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Role {
-    /// Reads.
+    /// Read everything but secrets.
     Viewer,
-    /// Syncs, pauses, stops.
+    /// Also sync, pause, stop and abort.
     Operator,
-    /// Does everything.
+    /// Also resume, roll back, unpin, and override refusals.
     Admin,
 }
 
-impl Role {
-    /// Every role, the least first.
-    pub const ALL: [Role; 3] = [Role::Viewer, Role::Operator, Role::Admin];
-
-    /// Returns its name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Role::Viewer => "viewer",
-            Role::Operator => "operator",
-            Role::Admin => "admin",
-        }
-    }
-}
-
 /// Something that is asked of a daemon.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, VariantArray)]
 pub enum Action {
     Read,
     Sync,
@@ -63,22 +64,6 @@ pub enum Action {
 }
 
 impl Action {
-    /// Every action.
-    pub const ALL: [Action; 12] = [
-        Action::Read,
-        Action::Sync,
-        Action::Pause,
-        Action::Stop,
-        Action::Abort,
-        Action::Resume,
-        Action::Rollback,
-        Action::Unpin,
-        Action::Force,
-        Action::Heal,
-        Action::Restore,
-        Action::Drain,
-    ];
-
     /// Returns the least role that may do it: what makes hosts hold needs less than what makes them continue.
     pub fn role(self) -> Role {
         match self {
@@ -109,7 +94,7 @@ pub enum Denial {
     #[error("a token is needed")]
     Unknown,
     /// It is known who it is, and that is not enough.
-    #[error("{name} is {}, and this needs {}", has.as_str(), needs.as_str())]
+    #[error("{name} is {}, and this needs {}", has.into_str(), needs.into_str())]
     Role { name: String, has: Role, needs: Role },
 }
 
@@ -183,7 +168,7 @@ impl NewToken {
         let token = format!("{PREFIX}{}", hex(&random));
         let hash = hex(&TokenHash::of(&token).0);
         Ok(NewToken {
-            line: format!("{} {} {hash}", holder.name, holder.role.as_str()),
+            line: format!("{} {} {hash}", holder.name, holder.role.into_str()),
             token,
         })
     }
@@ -267,7 +252,10 @@ fn entry(line: &str) -> Result<(TokenHash, Holder), Fault> {
         return Err(Fault::Fields);
     };
     check_name(name)?;
-    let role = Role::ALL.into_iter().find(|known| known.as_str() == role);
+    let role = Role::VARIANTS
+        .iter()
+        .copied()
+        .find(|known| known.into_str() == role);
     let holder = Holder {
         name: name.to_owned(),
         role: role.ok_or(Fault::Role)?,
@@ -308,12 +296,17 @@ mod tests {
         let tokens = Tokens::parse(&made("ada", Role::Admin, 7).line).unwrap();
         let verdict = |action: Action| {
             let may = |role| judge(Some(&holder("x", role)), action, &tokens).is_ok();
-            let least = Role::ALL.into_iter().find(|role| may(*role)).unwrap();
-            assert!(Role::ALL.into_iter().all(|role| may(role) == (role >= least)));
+            let least = Role::VARIANTS.iter().copied().find(|role| may(*role)).unwrap();
+            assert!(
+                Role::VARIANTS
+                    .iter()
+                    .copied()
+                    .all(|role| may(role) == (role >= least))
+            );
             assert_eq!(judge(None, action, &tokens), Err(Denial::Unknown));
-            format!("{action:?}: {}", least.as_str())
+            format!("{action:?}: {}", least.into_str())
         };
-        insta::assert_snapshot!(Action::ALL.map(verdict).join("\n"), @"
+        insta::assert_snapshot!(Action::VARIANTS.iter().copied().map(verdict).collect::<Vec<_>>().join("\n"), @"
         Read: viewer
         Sync: operator
         Pause: operator
@@ -333,7 +326,7 @@ mod tests {
 
     #[test]
     fn without_tokens_everybody_may_read_and_nothing_else() {
-        for action in Action::ALL {
+        for &action in Action::VARIANTS {
             let allowed = judge(None, action, &Tokens::default()).is_ok();
             assert_eq!(allowed, action == Action::Read, "{action:?}");
         }

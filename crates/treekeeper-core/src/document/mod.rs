@@ -8,25 +8,30 @@ mod xml;
 mod yaml;
 
 use std::borrow::Cow;
-use std::fmt;
 use std::ops::Range;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use strum::Display;
 
 /// The byte order mark in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The syntax of a document.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
+    #[strum(to_string = "valid JSON")]
     Json,
+    #[strum(to_string = "well-formed XML")]
     Xml,
     /// The content of an element: any number of elements, and text.
+    #[strum(to_string = "a well-formed XML fragment")]
     XmlFragment,
+    #[strum(to_string = "valid YAML")]
     Yaml,
+    #[strum(to_string = "a valid properties file")]
     Properties,
 }
 
@@ -66,18 +71,6 @@ impl Format {
     /// Returns whether its documents are data that a JSON Schema can describe.
     pub fn has_values(self) -> bool {
         !matches!(self, Format::Xml | Format::XmlFragment)
-    }
-}
-
-impl fmt::Display for Format {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Format::Json => "valid JSON",
-            Format::Xml => "well-formed XML",
-            Format::XmlFragment => "a well-formed XML fragment",
-            Format::Yaml => "valid YAML",
-            Format::Properties => "a valid properties file",
-        })
     }
 }
 

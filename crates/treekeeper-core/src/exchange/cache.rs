@@ -18,8 +18,9 @@ const WRITTEN_MAX: usize = 50_000;
 const ZNODES_MAX: usize = 4_000_000;
 
 /// Subtrees of one session's view, exact but for what is noted as written.
-#[derive(Debug)]
+#[derive(Debug, smart_default::SmartDefault)]
 pub struct TreeCache {
+    #[default(Tree::new(LiveNode::unread()))]
     tree: LiveTree,
     /// Subtrees that are known completely, and were watched before they were read.
     known: Subtrees,
@@ -40,20 +41,6 @@ pub struct TreeCache {
 pub struct Missing {
     pub scope: Scope,
     generation: u64,
-}
-
-impl Default for TreeCache {
-    fn default() -> TreeCache {
-        TreeCache {
-            tree: Tree::new(LiveNode::unread()),
-            known: Subtrees::default(),
-            written: BTreeSet::new(),
-            reading: BTreeSet::new(),
-            generation: 0,
-            zxid: None,
-            ignored: Ownership::default(),
-        }
-    }
 }
 
 impl TreeCache {

@@ -22,6 +22,8 @@ use std::sync::Arc;
 
 pub use chunks::{Chunk, ChunkedFile, join_chunks, may_be_chunked, read_chunk};
 
+use smart_default::SmartDefault;
+
 use crate::code::Code;
 use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
@@ -38,30 +40,23 @@ pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 ///
 /// Each is an inclusive maximum, configured by its name, as in `limits.znodes`; the limits of one file
 /// (`treefile::ParseLimits`) apply to the sum too.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, SmartDefault)]
 pub struct LayerLimits {
     /// The number of znodes.
+    #[default(2_000_000)]
     pub znodes: usize,
     /// The number of names in a path.
+    #[default(256)]
     pub depth: usize,
     /// The bytes of a path, without the chroot.
+    #[default(1_024)]
     pub path_bytes: usize,
     /// The bytes of one node's encoded data.
+    #[default(ParseLimits::default().node_data_bytes)]
     pub node_data_bytes: usize,
     /// The bytes of the names of one node's children: a reply of more than 1 MiB breaks Java readers.
+    #[default(512 * 1024)]
     pub child_names_bytes: usize,
-}
-
-impl Default for LayerLimits {
-    fn default() -> LayerLimits {
-        LayerLimits {
-            znodes: 2_000_000,
-            depth: 256,
-            path_bytes: 1_024,
-            node_data_bytes: ParseLimits::default().node_data_bytes,
-            child_names_bytes: 512 * 1024,
-        }
-    }
 }
 
 /// How files become a desired tree.

@@ -2,31 +2,24 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// What the properties of a `.zkx` file do to a node that another file defines.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Overlay {
-    /// They are added to the node's, property by property; two overlays may not disagree.
+    /// Property by property; two overlays may not disagree.
     #[default]
     Merge,
-    /// They take the place of all of the node's properties, and the last file wins, as in the original.
+    /// Entire znodes, and the last file wins, as in zc.zkdeployment.
     Replace,
 }
 
-impl Overlay {
-    /// Returns the word for it in configurations and saved plans.
-    pub fn word(self) -> &'static str {
-        match self {
-            Overlay::Merge => "merge",
-            Overlay::Replace => "replace",
-        }
-    }
-}
-
 /// Which commits move the version of `/hosts`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Bump {
     /// Every commit, as the original.
     #[default]
@@ -36,36 +29,16 @@ pub enum Bump {
     Tree,
 }
 
-impl Bump {
-    /// Returns the word for it in configurations and saved plans.
-    pub fn word(self) -> &'static str {
-        match self {
-            Bump::Commit => "commit",
-            Bump::Tree => "tree",
-        }
-    }
-}
-
 /// What a sync does with drift.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum OnDrift {
-    /// It makes the entire tree match the commit.
+    /// Make the whole tree match the commit, after backing the drift up.
     #[default]
     Overwrite,
-    /// It writes only the znodes that differ between the deployed commit and the new one.
+    /// Write only the znodes that the commit changed.
     Keep,
-    /// It is refused if it would overwrite any.
+    /// Exit with 3 instead of overwriting any drift.
     Refuse,
-}
-
-impl OnDrift {
-    /// Returns the word for it in configurations and saved plans.
-    pub fn word(self) -> &'static str {
-        match self {
-            OnDrift::Overwrite => "overwrite",
-            OnDrift::Keep => "keep",
-            OnDrift::Refuse => "refuse",
-        }
-    }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::printable;
 
@@ -27,8 +28,9 @@ const DIGITS: usize = 10;
 const DIGITS_MAX: usize = 18;
 
 /// What kind of operation wrote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Kind {
     /// A plain sync.
     Sync,
@@ -46,19 +48,6 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Returns the word for it.
-    pub fn word(self) -> &'static str {
-        match self {
-            Kind::Sync => "sync",
-            Kind::Repair => "repair",
-            Kind::Forced => "forced",
-            Kind::Rollback => "rollback",
-            Kind::Heal => "heal",
-            Kind::Edit => "edit",
-            Kind::Restore => "restore",
-        }
-    }
-
     /// Returns whether it deploys a commit.
     pub fn is_deployment(self) -> bool {
         matches!(self, Kind::Sync | Kind::Forced | Kind::Rollback)

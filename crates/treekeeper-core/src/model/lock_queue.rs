@@ -3,6 +3,7 @@
 //! The order is that of the other lockers, so that all agree on one winner; nothing here is created or read.
 
 use serde::Deserialize;
+use strum::IntoStaticStr;
 
 use super::cluster::LockStyle;
 
@@ -14,7 +15,8 @@ pub const ZKTOOLS_LOCK: &str = "/ZktoolsLocks/,hosts";
 pub const KAZOO_LOCK: &str = "/hosts-lock";
 
 /// A directory of candidates, and how they are named and sorted in it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Queue {
     /// `/ZktoolsLocks/,hosts`.
     Zktools,
@@ -29,14 +31,6 @@ impl Queue {
             LockStyle::Zktools => &[Queue::Zktools],
             LockStyle::Kazoo => &[Queue::Kazoo],
             LockStyle::Both => &[Queue::Zktools, Queue::Kazoo],
-        }
-    }
-
-    /// Returns the word for the lock.
-    pub fn word(self) -> &'static str {
-        match self {
-            Queue::Zktools => "zktools",
-            Queue::Kazoo => "kazoo",
         }
     }
 

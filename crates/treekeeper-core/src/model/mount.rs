@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::file_path::{below, leads_outside, spelled};
 use super::protect::{Glob, GlobError};
@@ -43,23 +44,14 @@ pub fn run_time_root(at: &ZnodePath, trims: bool) -> Option<&'static str> {
 }
 
 /// How files become znodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Layout {
-    /// Each file is a znode with exactly its bytes, each directory one without data.
+    /// Each znode is a file with exactly its bytes, or a directory if it has children.
     Files,
-    /// Each key of one file is a znode with its text.
+    /// Each znode is a key of one file, with its text.
     Leaves,
-}
-
-impl Layout {
-    /// Returns the word for it in configurations.
-    pub fn word(self) -> &'static str {
-        match self {
-            Layout::Files => "files",
-            Layout::Leaves => "leaves",
-        }
-    }
 }
 
 /// What is between a key and those below it in the names of znodes.

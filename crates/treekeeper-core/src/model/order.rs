@@ -172,7 +172,10 @@ impl fmt::Display for Overrides {
             self.allow_delete
                 .map(|count| format!(", allowing {count} deletions")),
         );
-        words.extend(self.on_drift.map(|mode| format!(", on drift: {}", mode.word())));
+        words.extend(
+            self.on_drift
+                .map(|mode| format!(", on drift: {}", mode.into_str())),
+        );
         if !self.take_over.is_empty() {
             words.push(format!(", taking over {}", listed(&self.take_over, NAMED_MAX)));
         }

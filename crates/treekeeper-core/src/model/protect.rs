@@ -3,7 +3,8 @@
 //! What of a plan they forbid is `plan`'s to find.
 
 use std::collections::BTreeSet;
-use std::fmt;
+
+use strum::Display;
 
 use super::{NodeId, Tree, ZnodePath};
 
@@ -142,24 +143,17 @@ pub(super) fn name_matches(pattern: &[u8], name: &[u8]) -> bool {
 }
 
 /// Who protects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Display)]
 pub enum ProtectedBy {
     /// `protect` of `[delete]` in the configuration of the machine that syncs.
+    #[strum(to_string = "in [delete] of the configuration")]
     Configuration,
     /// The repository's own `treekeeper.toml` at the commit that is to be deployed.
+    #[strum(to_string = "in treekeeper.toml of the repository")]
     Repository,
     /// What the cluster remembers of the commit that was applied last.
+    #[strum(to_string = "since the deployed commit")]
     Cluster,
-}
-
-impl fmt::Display for ProtectedBy {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            ProtectedBy::Configuration => "in [delete] of the configuration",
-            ProtectedBy::Repository => "in treekeeper.toml of the repository",
-            ProtectedBy::Cluster => "since the deployed commit",
-        })
-    }
 }
 
 /// A glob, and who set it.

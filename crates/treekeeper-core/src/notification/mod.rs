@@ -12,6 +12,7 @@ mod text;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
 pub use attempts::{Answer, Attempts};
 pub use news::News;
@@ -20,8 +21,22 @@ pub use status::{CommitStatus, Progress, Until};
 pub use text::{Notification, chat_text};
 
 /// Something that people can be notified of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    IntoStaticStr,
+    VariantArray,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case", const_into_str)]
 pub enum Event {
     /// Another commit is deployed.
     Synced,
@@ -43,38 +58,6 @@ pub enum Event {
     Stalled,
     /// Git has not answered for a quarter of an hour.
     GitStale,
-}
-
-impl Event {
-    /// Every event.
-    pub const ALL: [Event; 10] = [
-        Event::Synced,
-        Event::Refused,
-        Event::Drift,
-        Event::Contested,
-        Event::Stopped,
-        Event::Resumed,
-        Event::Converged,
-        Event::HostFailed,
-        Event::Stalled,
-        Event::GitStale,
-    ];
-
-    /// Returns the word that programs and configurations use.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Event::Synced => "synced",
-            Event::Refused => "refused",
-            Event::Drift => "drift",
-            Event::Contested => "contested",
-            Event::Stopped => "stopped",
-            Event::Resumed => "resumed",
-            Event::Converged => "converged",
-            Event::HostFailed => "host-failed",
-            Event::Stalled => "stalled",
-            Event::GitStale => "git-stale",
-        }
-    }
 }
 
 /// The longest text of a message, in characters.

@@ -110,7 +110,7 @@ impl Outbox {
             match &sink.interest {
                 Interest::Events(events) => {
                     for news in news.iter().filter(|news| events.contains(&news.event)) {
-                        let event = format!("{}-{nonce}", news.event.as_str());
+                        let event = format!("{}-{nonce}", news.event.into_str());
                         self.add(&sink.name, &event, &at, Content::News(news.clone()));
                     }
                 }

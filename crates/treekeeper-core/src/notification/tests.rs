@@ -46,7 +46,7 @@ fn host(name: &str, behind: bool, error: Option<&str>) -> HostReport {
 fn people() -> Sink {
     Sink {
         name: "people".to_owned(),
-        interest: Interest::Events(Event::ALL.into()),
+        interest: Interest::Events(Event::VARIANTS.iter().copied().collect()),
     }
 }
 

@@ -59,7 +59,7 @@ impl Operation {
         else {
             return;
         };
-        let mode = self.options.on_drift.word();
+        let mode = self.options.on_drift.into_str();
         let warning = format!(
             "on_drift = \"{mode}\" does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
         );

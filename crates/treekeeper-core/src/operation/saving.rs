@@ -4,30 +4,22 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use smart_default::SmartDefault;
 
 use crate::model::acl::Acl;
 use crate::model::backup::{BACKUP_BYTES_MAX, BACKUPS_PATH, PartName};
 use crate::model::{Zxid, printable};
 
 /// When and how much is backed up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct BackupRules {
     /// The size of the store; 0 turns backups off.
+    #[default(BACKUP_BYTES_MAX)]
     pub bytes_max: usize,
     /// Whether a backup that fails refuses the sync: nobody reads a daemon's warnings in time.
     pub is_required: bool,
     /// Whether an operator has declined this operation's backup.
     pub is_declined: bool,
-}
-
-impl Default for BackupRules {
-    fn default() -> BackupRules {
-        BackupRules {
-            bytes_max: BACKUP_BYTES_MAX,
-            is_required: false,
-            is_declined: false,
-        }
-    }
 }
 
 /// What a backup needs to know of the servers.

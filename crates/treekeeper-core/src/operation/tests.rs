@@ -444,7 +444,7 @@ fn op(op: &Op) -> String {
             };
             format!(
                 "create {path} {} of {} from {from}: {created} created, {changed} changed, {deleted} deleted{inverse}",
-                entry.kind.word(),
+                entry.kind.into_str(),
                 entry.commit
             )
         }

@@ -6,6 +6,8 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
+use smart_default::SmartDefault;
+
 use super::{Change, Plan};
 use crate::model::ZnodePath;
 
@@ -26,17 +28,22 @@ impl Batch {
 }
 
 /// What transactions may hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, SmartDefault)]
 pub struct BatchLimits {
     /// A plan of up to this many bytes is one transaction.
+    #[default(512 * 1024)]
     pub transaction_bytes_max: usize,
     /// A plan of up to this many operations is one transaction.
+    #[default(5_000)]
     pub transaction_operations_max: usize,
     /// The bytes of each transaction of a plan that is split; a larger change is a transaction of its own.
+    #[default(64_000)]
     pub batch_bytes_max: usize,
     /// The operations of each transaction of a plan that is split.
+    #[default(5_000)]
     pub batch_operations_max: usize,
     /// The bytes of any request: above it, the server drops the connection (`jute.maxbuffer`).
+    #[default(1_048_575)]
     pub request_bytes_max: usize,
     /// Room for the fence, `/hosts` and the state in each transaction.
     pub fence_bytes: usize,
@@ -45,37 +52,14 @@ pub struct BatchLimits {
     pub wire: Wire,
 }
 
-impl Default for BatchLimits {
-    fn default() -> BatchLimits {
-        BatchLimits {
-            transaction_bytes_max: 512 * 1024,
-            transaction_operations_max: 5_000,
-            batch_bytes_max: 64_000,
-            batch_operations_max: 5_000,
-            request_bytes_max: 1_048_575,
-            fence_bytes: 0,
-            fence_operations: 0,
-            wire: Wire::default(),
-        }
-    }
-}
-
 /// The sizes of operations in a multi request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct Wire {
     /// The bytes of the chroot, which the client prepends to each path.
     pub chroot_bytes: usize,
     /// The bytes of the access control list of a new znode.
+    #[default(Wire::acl_bytes([("world", "anyone")]))]
     pub acl_bytes: usize,
-}
-
-impl Default for Wire {
-    fn default() -> Wire {
-        Wire {
-            chroot_bytes: 0,
-            acl_bytes: Wire::acl_bytes([("world", "anyone")]),
-        }
-    }
 }
 
 impl Wire {

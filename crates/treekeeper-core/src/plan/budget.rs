@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use smart_default::SmartDefault;
+
 use super::Plan;
 use crate::model::ZnodePath;
 
@@ -28,21 +30,14 @@ pub struct Loss {
 }
 
 /// How much may go without an explicit allowance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct DeleteBudget {
     /// Deletions of one plan.
+    #[default(100)]
     pub znodes_max: usize,
     /// The percentage of one top-level znode's znodes, and of its properties, beyond [`ROOT_LOSSES_FREE`].
+    #[default(30)]
     pub percent_max: usize,
-}
-
-impl Default for DeleteBudget {
-    fn default() -> DeleteBudget {
-        DeleteBudget {
-            znodes_max: 100,
-            percent_max: 30,
-        }
-    }
 }
 
 impl DeleteBudget {

@@ -19,6 +19,7 @@ use super::reach::Reach;
 use super::{Change, Obstacle, Plan};
 use crate::model::protect::Protection;
 use crate::model::{DesiredTree, LiveTree, NodeData, NodeId, RootScope, Tree, ZnodePath, decode};
+use smart_default::SmartDefault;
 
 /// Whether anything is deleted below what the files define.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,12 +32,14 @@ pub enum Trim {
 }
 
 /// What a diff needs besides the two trees.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct DiffOptions {
     /// Where in the live tree the root of the desired one is; the other children of this node are never
     /// written.
+    #[default(ZnodePath::root())]
     pub base: ZnodePath,
     /// Whether anything is deleted below what the files define; roots in `prune` are deleted in any case.
+    #[default(Trim::ByRoot)]
     pub trim: Trim,
     /// Nodes of the desired tree that must be live and are left as they are (`layer::Graft::live_parents`).
     pub live_parents: Vec<ZnodePath>,
@@ -57,20 +60,6 @@ pub struct Protections {
     pub globs: Vec<Protection>,
     /// What the deployed commit defines.
     pub deployed: Arc<DesiredTree>,
-}
-
-impl Default for DiffOptions {
-    fn default() -> DiffOptions {
-        DiffOptions {
-            base: ZnodePath::root(),
-            trim: Trim::ByRoot,
-            live_parents: Vec::new(),
-            deployed_roots: BTreeSet::new(),
-            within: None,
-            prune: BTreeSet::new(),
-            protections: None,
-        }
-    }
 }
 
 /// Returns what must change in `live` so that it matches `desired` within its scope.

@@ -6,6 +6,7 @@
 use std::fmt::{self, Write};
 
 use jiff::Timestamp;
+use smart_default::SmartDefault;
 
 use super::line_diff::Sign;
 use super::property::{PropertyChange, property_changes};
@@ -28,11 +29,14 @@ pub enum Style {
 }
 
 /// How a plan is shown.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, SmartDefault)]
 pub struct DisplayOptions<'a> {
+    #[default(Style::Plain)]
     pub style: Style,
+    #[default(Secrets::Masked(&[]))]
     pub secrets: Secrets<'a>,
     /// The characters of a value that are shown; `None` shows all of it.
+    #[default(Some(120))]
     pub value_width: Option<usize>,
     /// The last write of each znode that the plan changes; empty if it is not to be shown.
     pub last_writes: &'a [Option<LastWrite>],
@@ -44,21 +48,6 @@ pub struct DisplayOptions<'a> {
     pub orphans_go_by: &'a str,
     /// The hint on how to see values in full; nothing is printed if it is empty.
     pub rest_shown_by: &'a str,
-}
-
-impl Default for DisplayOptions<'_> {
-    fn default() -> Self {
-        DisplayOptions {
-            style: Style::Plain,
-            secrets: Secrets::Masked(&[]),
-            value_width: Some(120),
-            last_writes: &[],
-            origins: None,
-            is_done: false,
-            orphans_go_by: "",
-            rest_shown_by: "",
-        }
-    }
 }
 
 impl<'a> DisplayOptions<'a> {

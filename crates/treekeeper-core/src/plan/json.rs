@@ -218,7 +218,7 @@ fn write_change(
         out.write_str(",\"conflict\":true")?;
     }
     if let Some(origin) = origin {
-        write!(out, ",\"origin\":\"{}\"", origin.word())?;
+        write!(out, ",\"origin\":\"{}\"", origin.into_str())?;
     }
     out.write_str("}")
 }

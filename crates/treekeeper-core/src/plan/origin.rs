@@ -8,25 +8,16 @@ use super::{Change, Plan, PropertyChange, property_changes};
 use crate::model::{DesiredTree, SharedBytes, Text, ZnodePath};
 
 /// Where a change comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Origin {
     /// The commit differs from the deployed one there.
     Commit,
     /// The commit is as the deployed one there: the live tree was changed since the last sync.
     Drift,
     /// Some properties of the znode differ for one reason, some for the other.
+    #[strum(to_string = "commit-and-drift")]
     Both,
-}
-
-impl Origin {
-    /// Returns the word for it in JSON.
-    pub fn word(self) -> &'static str {
-        match self {
-            Origin::Commit => "commit",
-            Origin::Drift => "drift",
-            Origin::Both => "commit-and-drift",
-        }
-    }
 }
 
 /// What the deployed commit has at each znode that a plan changes, and so where each change comes from.

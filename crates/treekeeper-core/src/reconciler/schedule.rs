@@ -2,54 +2,51 @@
 
 use std::time::Duration;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+
 use super::pace::Moment;
 
 /// The automatic work of the daemon, and its intervals.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct Schedule {
     /// Whether new commits are deployed or only planned.
     pub syncing: Syncing,
     /// Whether the tree is compared with the deployed commit.
     pub drift: Drift,
     /// How often git is asked, give or take a tenth.
+    #[default(Duration::from_secs(60))]
     pub poll: Duration,
     /// How often the tree is compared, give or take a tenth.
+    #[default(Duration::from_secs(900))]
     pub rescan: Duration,
     /// How long git may be silent before nothing is healed any more: somebody may have meant the change.
+    #[default(Duration::from_secs(900))]
     pub stale_max: Duration,
 }
 
-impl Default for Schedule {
-    fn default() -> Schedule {
-        Schedule {
-            syncing: Syncing::Auto,
-            drift: Drift::Report,
-            poll: Duration::from_secs(60),
-            rescan: Duration::from_secs(900),
-            stale_max: Duration::from_secs(900),
-        }
-    }
-}
-
 /// What happens to a new commit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum Syncing {
-    /// It is deployed.
+    /// Deploy it.
     #[default]
     Auto,
-    /// It is planned; a person deploys it.
+    /// Plan it and wait for a sync.
     Manual,
 }
 
 /// What happens to changes that others make to the tree.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum Drift {
-    /// Drift is not detected.
+    /// Don't look for them.
     Off,
-    /// They are reported.
+    /// Report them.
     #[default]
     Report,
-    /// They are reverted.
+    /// Revert them, at most three times an hour where they come back.
     Heal,
 }
 

@@ -2,12 +2,16 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::model::printable;
 
 /// What an activity is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum ActivityKind {
     /// A commit was deployed.
     Sync,
@@ -29,24 +33,6 @@ pub enum ActivityKind {
     Notification,
     /// The configuration was read again.
     Configuration,
-}
-
-impl ActivityKind {
-    /// Returns the word that programs read.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            ActivityKind::Sync => "sync",
-            ActivityKind::Refusal => "refusal",
-            ActivityKind::Failure => "failure",
-            ActivityKind::Drift => "drift",
-            ActivityKind::Heal => "heal",
-            ActivityKind::Order => "order",
-            ActivityKind::Leader => "leader",
-            ActivityKind::Hook => "hook",
-            ActivityKind::Notification => "notification",
-            ActivityKind::Configuration => "configuration",
-        }
-    }
 }
 
 /// Something that a daemon did or heard; all of it is safe to print.
@@ -80,7 +66,7 @@ impl ActivityReport {
         let line = |activity: &Activity| {
             let by = activity.by.as_ref().map(|by| format!(" (by {by})"));
             let by = by.unwrap_or_default();
-            let (at, kind) = (&activity.at, activity.kind.as_str());
+            let (at, kind) = (&activity.at, activity.kind.into_str());
             let line = format!("{at}  {kind:<13}  {}{by}", activity.text);
             printable(&line).into_owned() + "\n"
         };

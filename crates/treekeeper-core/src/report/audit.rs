@@ -205,7 +205,7 @@ impl AuditEntry {
             "{}  {}  {:<9}  {}",
             self.at,
             self.id,
-            self.state.as_str(),
+            self.state.into_str(),
             self.by
         );
         format!("{}\n  {}\n", printable(&head), self.sentence())
@@ -227,7 +227,7 @@ impl AuditReport {
 impl Message {
     fn of(line: &Line) -> Message {
         let (kind, code) = match line {
-            Line::Problem { word, code, .. } => (word.as_str(), *code),
+            Line::Problem { word, code, .. } => (word.into_str(), *code),
             Line::Warning(_) => ("warning", None),
             Line::Hint(_) => ("hint", None),
             Line::Text(_) => ("note", None),

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use super::exit::Exit;
 use super::{Command, Line, ending, interventions, summary};
@@ -9,8 +10,9 @@ use crate::intervention::Ending;
 use crate::operation::{Outcome, Receipt};
 
 /// How far an action is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum ActionState {
     /// It waits for the leader, or the leader is running it.
     Pending,
@@ -31,19 +33,6 @@ pub struct Conclusion {
     pub lines: Vec<Line>,
     /// The commit that it deployed, or tried to.
     pub commit: Option<String>,
-}
-
-impl ActionState {
-    /// Returns the word that programs read.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            ActionState::Pending => "pending",
-            ActionState::Succeeded => "succeeded",
-            ActionState::Refused => "refused",
-            ActionState::Failed => "failed",
-            ActionState::Unknown => "unknown",
-        }
-    }
 }
 
 impl Conclusion {

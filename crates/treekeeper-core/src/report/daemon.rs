@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
 
 use super::counted;
 use super::drift::{Drift, NoDrift};
@@ -17,8 +18,9 @@ use crate::model::order::Hold;
 use crate::model::pauses::Pause;
 
 /// The state of a cluster: the first of these that holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr, VariantArray)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case", const_into_str)]
 pub enum Condition {
     /// ALL STOP is set.
     Stopped,
@@ -43,42 +45,6 @@ pub enum Condition {
     /// The first look or a comparison of the tree is still due.
     Observing,
     InSync,
-}
-
-impl Condition {
-    /// Every condition, in the order in which they are asked.
-    pub const ALL: [Condition; 12] = [
-        Condition::Stopped,
-        Condition::Paused,
-        Condition::Applying,
-        Condition::Blocked,
-        Condition::Stalled,
-        Condition::Pending,
-        Condition::Drifted,
-        Condition::Unknown,
-        Condition::Converging,
-        Condition::Standby,
-        Condition::Observing,
-        Condition::InSync,
-    ];
-
-    /// Returns the word that programs read.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Condition::Stopped => "stopped",
-            Condition::Paused => "paused",
-            Condition::Applying => "applying",
-            Condition::Blocked => "blocked",
-            Condition::Stalled => "stalled",
-            Condition::Pending => "pending",
-            Condition::Drifted => "drifted",
-            Condition::Unknown => "unknown",
-            Condition::Converging => "converging",
-            Condition::Standby => "standby",
-            Condition::Observing => "observing",
-            Condition::InSync => "in-sync",
-        }
-    }
 }
 
 /// A published state: everything in it comes from one reading of the cluster.
@@ -256,7 +222,10 @@ fn condition(known: &Known) -> Condition {
         }
         Condition::InSync => true,
     };
-    let found = Condition::ALL.into_iter().find(|condition| holds(*condition));
+    let found = Condition::VARIANTS
+        .iter()
+        .copied()
+        .find(|condition| holds(*condition));
     found.unwrap_or(Condition::InSync)
 }
 

@@ -2,29 +2,20 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use strum::IntoStaticStr;
 
 use super::counted;
 
 /// The health of one thing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Level {
     Ok,
     /// It works, but not as it should, or its state is unknown.
     Warning,
     /// Syncs fail, or will.
     Fail,
-}
-
-impl Level {
-    /// Returns the word for it.
-    pub fn word(self) -> &'static str {
-        match self {
-            Level::Ok => "ok",
-            Level::Warning => "warning",
-            Level::Fail => "fail",
-        }
-    }
 }
 
 /// The result of one check; all of it is safe to print.

@@ -179,7 +179,7 @@ impl KnownDeployment {
     /// Returns its kind, and whether it is incomplete.
     pub fn kind_text(&self) -> String {
         let end = if self.interrupted { " (incomplete)" } else { "" };
-        format!("{}{end}", self.kind.word())
+        format!("{}{end}", self.kind.into_str())
     }
 
     /// Returns the lines about its backup; safe to print.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use strum::{IntoStaticStr, VariantArray};
 
 use super::counted;
 use crate::convergence::rollout::{self, Awaited};
@@ -49,8 +50,11 @@ pub struct HostRow {
 }
 
 /// How a host is: the first of these that holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema, IntoStaticStr, VariantArray,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum HostState {
     /// It is remembered, and not there.
     Missing,
@@ -89,17 +93,6 @@ pub struct RolloutReport {
 }
 
 impl HostState {
-    /// Every state.
-    pub const ALL: [HostState; 7] = [
-        HostState::Missing,
-        HostState::Failed,
-        HostState::Held,
-        HostState::Converged,
-        HostState::Waiting,
-        HostState::Deploying,
-        HostState::Behind,
-    ];
-
     /// Returns the state of a host that is there.
     pub fn of(host: &Host, cluster: &ClusterReading) -> HostState {
         let wanted = cluster.version();
@@ -110,19 +103,6 @@ impl HostState {
             (_, Some("waiting")) => HostState::Waiting,
             (_, Some("deploying")) => HostState::Deploying,
             _ => HostState::Behind,
-        }
-    }
-
-    /// Returns the word for it.
-    pub fn word(self) -> &'static str {
-        match self {
-            HostState::Missing => "missing",
-            HostState::Failed => "failed",
-            HostState::Held => "held",
-            HostState::Converged => "converged",
-            HostState::Waiting => "waiting",
-            HostState::Deploying => "deploying",
-            HostState::Behind => "behind",
         }
     }
 }
@@ -261,7 +241,7 @@ impl HostRow {
             (HostState::Missing, Some(drained)) => format!("drained {drained}"),
             (HostState::Missing, None) => self.absence.clone(),
             (state, drained) => {
-                let mut text = state.word().to_owned();
+                let mut text = state.into_str().to_owned();
                 if let Some(distance) = self.distance() {
                     text += if state == HostState::Behind { " " } else { ", " };
                     text += &distance;

@@ -1,5 +1,7 @@
 //! The lines that are printed beside the data: each says what it is, and the printer decides how that looks.
 
+use strum::IntoStaticStr;
+
 use super::remedies::{Command, sentences};
 use crate::code::Code;
 use crate::operation::Failure;
@@ -20,21 +22,12 @@ pub enum Line {
 }
 
 /// How a problem begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Word {
     /// A policy, a gate or another process prevented it.
     Refused,
     Error,
-}
-
-impl Word {
-    /// Returns the word as it is printed.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Word::Refused => "refused",
-            Word::Error => "error",
-        }
-    }
 }
 
 impl Line {

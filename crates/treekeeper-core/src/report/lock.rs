@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use strum::IntoStaticStr;
 
 use super::age::age;
 use crate::model::cluster::LockStyle;
@@ -45,8 +46,9 @@ fn with_queue_fields(schema: &mut schemars::Schema) {
 }
 
 /// Whether a candidate has the lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Role {
     /// It is first in its queue.
     Holds,
@@ -100,7 +102,7 @@ impl CandidateReport {
     /// Returns the report of a candidate.
     pub fn of(contender: &Contender) -> CandidateReport {
         CandidateReport {
-            lock: contender.queue.word(),
+            lock: contender.queue.into_str(),
             node: contender.path.clone(),
             data: contender.data.clone(),
             session: contender.session.map(|session| format!("0x{session:x}")),
@@ -145,16 +147,6 @@ pub fn role(contender: &Contender, all: &[Contender]) -> Role {
     }
 }
 
-impl Role {
-    /// Returns the word for it.
-    pub fn word(self) -> &'static str {
-        match self {
-            Role::Holds => "holds",
-            Role::Waits => "waits",
-        }
-    }
-}
-
 impl LockReport {
     /// Returns the report of both queues for a process that takes the lock of `lock`.
     pub fn of(lock: LockStyle, contenders: &[Contender], addresses: &Addresses) -> LockReport {
@@ -181,7 +173,7 @@ impl LockReport {
     pub fn text(&self, now: Timestamp) -> String {
         let mut text = String::new();
         for queue in Queue::of(LockStyle::Both) {
-            let is_in_queue = |one: &&QueuedCandidate| one.candidate.lock == queue.word();
+            let is_in_queue = |one: &&QueuedCandidate| one.candidate.lock == queue.into_str();
             let all = self.holder.iter().chain(&self.waiters).chain(&self.others);
             let in_queue: Vec<&QueuedCandidate> = all.filter(is_in_queue).collect();
             let is_ours = Queue::of(self.lock).contains(queue);
@@ -205,7 +197,7 @@ impl LockReport {
 }
 
 fn sentence(queue: Queue, contenders: usize) -> String {
-    let word = queue.word();
+    let word = queue.into_str();
     match contenders {
         0 => format!("The {word} lock is free."),
         1 => format!("The {word} lock is held."),
@@ -218,7 +210,7 @@ impl QueuedCandidate {
     fn paragraph(&self, now: Timestamp) -> String {
         let path = printable(&self.candidate.node);
         if self.candidate.unread {
-            return format!("{}  {}\n", self.role.word(), self.candidate.line());
+            return format!("{}  {}\n", self.role.into_str(), self.candidate.line());
         }
         let address = self
             .address
@@ -227,7 +219,7 @@ impl QueuedCandidate {
             .unwrap_or_default();
         format!(
             "{}  {path}\n       since {} ({} ago), {}{address}\n       data {}\n",
-            self.role.word(),
+            self.role.into_str(),
             self.candidate.created(),
             age(self.candidate.created_ms, now),
             self.candidate.owner(),

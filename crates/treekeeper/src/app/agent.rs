@@ -10,7 +10,8 @@ use treekeeper_core::model::{ZnodePath, printable, quoted};
 
 use super::actor::machine;
 use super::agent_file::FileSettings;
-use super::config::{AgentKeys, CountKey, OnFailureKey};
+pub use super::config::OnFailure;
+use super::config::{AgentKeys, CountKey};
 use super::duration::duration;
 use super::hosts::check_host;
 use super::problem::Problem;
@@ -55,14 +56,6 @@ pub struct HostSettings {
     /// The name of the host's node.
     pub host: String,
     pub run_directory: PathBuf,
-}
-
-/// What an agent does about a version that can't be deployed, besides reporting it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnFailure {
-    /// It raises ALL STOP, as the original.
-    Stop,
-    Report,
 }
 
 /// Returns the keys with what a configuration of the original's agent says, if there is one.
@@ -128,10 +121,7 @@ impl AgentSettings {
             lock: keys.lock.as_deref().map(lock).transpose()?,
             retries: keys.retries,
             retry_pause: duration("agent.retry_pause", &keys.retry_pause)?,
-            on_failure: match keys.on_failure {
-                OnFailureKey::Stop => OnFailure::Stop,
-                OnFailureKey::Report => OnFailure::Report,
-            },
+            on_failure: keys.on_failure,
             max_parallel: keys.max_parallel.as_ref().map(parallel).transpose()?,
             session_timeout: duration("agent.session_timeout", &keys.session_timeout)?,
             metrics: keys.metrics.as_deref().map(loopback).transpose()?,

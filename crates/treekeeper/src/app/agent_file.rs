@@ -16,22 +16,14 @@ pub struct FileSettings {
     pub path: PathBuf,
     /// The znode that it is made of, with all below it.
     pub from: ZnodePath,
-    format: FormatSetting,
+    format: Option<FormatKey>,
+    template: Option<PathBuf>,
     /// What accepts or refuses a new file before it takes its place; may be empty.
     pub check: Vec<String>,
     /// What runs after the file has changed; may be empty.
     pub reload: Vec<String>,
     /// Its permissions, if it is not to keep those that it has.
     pub mode: Option<u32>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum FormatSetting {
-    Natural,
-    Json,
-    Properties,
-    Env,
-    Template(PathBuf),
 }
 
 impl FileSettings {
@@ -52,19 +44,11 @@ impl FileSettings {
                 quoted(&keys.from)
             ))
         })?;
-        let format = match (keys.format, &keys.template) {
-            (None | Some(FormatKey::Template), Some(template)) => FormatSetting::Template(template.clone()),
-            (Some(FormatKey::Template), None) => {
-                return Err(wrong("names no `template`".to_owned()));
-            }
-            (Some(_), Some(_)) => {
-                return Err(wrong("names a `template`, and a format that has none".to_owned()));
-            }
-            (None, None) => FormatSetting::Natural,
-            (Some(FormatKey::Json), None) => FormatSetting::Json,
-            (Some(FormatKey::Properties), None) => FormatSetting::Properties,
-            (Some(FormatKey::Env), None) => FormatSetting::Env,
-        };
+        match (keys.format, &keys.template) {
+            (Some(FormatKey::Template), None) => return Err(wrong("names no `template`".to_owned())),
+            (None | Some(FormatKey::Template), _) | (_, None) => {}
+            _ => return Err(wrong("names a `template`, and a format that has none".to_owned())),
+        }
         let mode = |text: &String| {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
             mode.ok_or_else(|| wrong(format!("has the mode {}, not one such as \"0640\"", quoted(text))))
@@ -72,7 +56,8 @@ impl FileSettings {
         Ok(FileSettings {
             path: keys.path.clone(),
             from,
-            format,
+            format: keys.format,
+            template: keys.template.clone(),
             check: keys.check.clone(),
             reload: keys.reload.clone(),
             mode: keys.mode.as_ref().map(mode).transpose()?,
@@ -89,12 +74,12 @@ impl FileSettings {
     /// # Errors
     /// A template that can't be read, or has an error in it.
     pub fn format(&self) -> Result<Format, Problem> {
-        Ok(match &self.format {
-            FormatSetting::Natural => Format::Natural,
-            FormatSetting::Json => Format::Json,
-            FormatSetting::Properties => Format::Properties,
-            FormatSetting::Env => Format::Env,
-            FormatSetting::Template(path) => Format::Template(template(path)?),
+        Ok(match (&self.template, self.format) {
+            (Some(path), _) => Format::Template(template(path)?),
+            (None, Some(FormatKey::Json)) => Format::Json,
+            (None, Some(FormatKey::Properties)) => Format::Properties,
+            (None, Some(FormatKey::Env)) => Format::Env,
+            (None, _) => Format::Natural,
         })
     }
 }

@@ -173,6 +173,6 @@ fn declaration(at: &ZnodePath, from: &str, layout: Layout) -> String {
         "at = {}\nfrom = {}\nlayout = {}\n",
         quoted(at.as_str()),
         quoted(from),
-        quoted(layout.word())
+        quoted(layout.into_str())
     )
 }

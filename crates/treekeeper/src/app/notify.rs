@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use strum::VariantArray;
 use treekeeper_core::notification::{Event, Interest, Sink};
 
 use super::config::{CommitStatusKeys, ForgeKey, NotifyKeys, SecretPlace};
@@ -39,6 +40,18 @@ pub enum Way {
     Forge(Forge),
 }
 
+impl Way {
+    /// Returns what was read from a file for it.
+    pub fn secret(&self) -> (Option<Address>, Vec<u8>) {
+        match self {
+            Way::Command(_) => (None, Vec::new()),
+            Way::Post { key, .. } => (None, key.clone()),
+            Way::Slack(address) => (Some(address.clone()), Vec::new()),
+            Way::Forge(forge) => (None, forge.token.clone().into()),
+        }
+    }
+}
+
 /// A forge, and the repository there.
 #[derive(Clone)]
 pub struct Forge {
@@ -70,7 +83,7 @@ pub(super) fn recipients(
         }
         let events: BTreeSet<Event> = match &keys.events {
             Some(events) => events.iter().copied().collect(),
-            None => Event::ALL.into(),
+            None => Event::VARIANTS.iter().copied().collect(),
         };
         let interest = Interest::Events(events);
         recipients.push(Recipient {
@@ -190,10 +203,14 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
             "has a repository that is not of the form owner/name; set repository",
         ));
     }
+    let token = token.read("token of [commit_status]")?.trim().to_owned();
+    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(wrong("has a token that is empty, or is not one word"));
+    }
     Ok(Forge {
         kind,
         address,
-        token: token.read("token of [commit_status]")?,
+        token,
         repository: path,
         link: keys.link.clone(),
         git: Box::new(repository.clone()),

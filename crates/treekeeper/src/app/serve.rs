@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use treekeeper_core::access::Tokens;
 use treekeeper_core::model::remedy::Remedy;
-use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
+use treekeeper_core::reconciler::Schedule;
 
-use super::config::{DriftKey, MetricsKey, SecretPlace, ServeKeys, SyncKey, WebhookKeys, read_text};
+use super::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
 use super::duration::duration;
 use super::problem::Problem;
 use super::tokens;
@@ -44,15 +44,8 @@ impl ServeSettings {
     /// Durations that can't be used.
     pub(super) fn of(keys: &ServeKeys) -> Result<ServeSettings, Problem> {
         let schedule = Schedule {
-            syncing: match keys.sync {
-                SyncKey::Auto => Syncing::Auto,
-                SyncKey::Manual => Syncing::Manual,
-            },
-            drift: match keys.drift {
-                DriftKey::Report => Drift::Report,
-                DriftKey::Heal => Drift::Heal,
-                DriftKey::Off => Drift::Off,
-            },
+            syncing: keys.sync,
+            drift: keys.drift,
             poll: duration("serve.poll", &keys.poll)?,
             rescan: duration("serve.rescan", &keys.rescan)?,
             stale_max: duration("serve.stale_max", &keys.stale_max)?,
@@ -172,6 +165,8 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_core::reconciler::Syncing;
+
     use super::*;
 
     fn settings(text: &str) -> Result<ServeSettings, String> {

@@ -65,7 +65,7 @@ impl DaemonLog {
             ActionState::Succeeded => say::say(&format!("Action {id} of {by} succeeded.")),
             state => say::warning(&format!(
                 "action {id} of {by}, {}: {}",
-                state.as_str(),
+                state.into_str(),
                 entry.sentence()
             )),
         }

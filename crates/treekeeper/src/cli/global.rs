@@ -7,6 +7,7 @@ use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::{Layers, Overlay};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 
+use super::choice::choice;
 use super::log_format::LogFormat;
 use crate::app::Problem;
 use crate::app::config::Overrides;
@@ -37,11 +38,11 @@ pub struct Global {
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// How .zkx files overlay .zk files: property by property, or replacing entire nodes as the original did
-    #[arg(long, global = true, value_name = "MODE")]
-    pub overlay: Option<OverlayArg>,
+    #[arg(long, global = true, value_name = "MODE", value_parser = choice::<Overlay>())]
+    pub overlay: Option<Overlay>,
     /// Which other syncers the lock excludes
-    #[arg(long, global = true, value_name = "STYLE")]
-    pub lock: Option<LockArg>,
+    #[arg(long, global = true, value_name = "STYLE", value_parser = choice::<LockStyle>())]
+    pub lock: Option<LockStyle>,
     /// Print JSON on standard output
     #[arg(long, global = true)]
     pub json: bool,
@@ -57,45 +58,6 @@ pub struct Global {
     /// When to use colours
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub color: ColorArg,
-}
-
-/// `--overlay`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum OverlayArg {
-    /// Property by property
-    Merge,
-    /// Entire nodes, as the original
-    Replace,
-}
-
-impl From<OverlayArg> for Overlay {
-    fn from(flag: OverlayArg) -> Overlay {
-        match flag {
-            OverlayArg::Merge => Overlay::Merge,
-            OverlayArg::Replace => Overlay::Replace,
-        }
-    }
-}
-
-/// `--lock`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum LockArg {
-    /// /ZktoolsLocks/,hosts (zc.zkdeployment up to 0.14)
-    Zktools,
-    /// /hosts-lock (zc.zkdeployment from 0.14.1)
-    Kazoo,
-    /// Both of them
-    Both,
-}
-
-impl From<LockArg> for LockStyle {
-    fn from(flag: LockArg) -> LockStyle {
-        match flag {
-            LockArg::Zktools => LockStyle::Zktools,
-            LockArg::Kazoo => LockStyle::Kazoo,
-            LockArg::Both => LockStyle::Both,
-        }
-    }
 }
 
 /// `--color`.
@@ -119,8 +81,8 @@ impl Global {
             branch: self.branch.clone(),
             path: (!self.path.is_empty()).then(|| Layers::joined(&self.path)),
             tree_directory: self.tree_directory.clone(),
-            overlay: self.overlay.map(Overlay::from),
-            lock: self.lock.map(LockStyle::from),
+            overlay: self.overlay,
+            lock: self.lock,
             ..Overrides::default()
         }
     }

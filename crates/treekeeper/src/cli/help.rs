@@ -2,13 +2,25 @@
 
 use std::ffi::OsString;
 
-use clap::{Args, Command, CommandFactory};
+use clap::{Args, Command, CommandFactory, FromArgMatches};
 
 use super::arguments::Arguments;
 use super::global::Global;
 
 /// What the help of each command ends with.
 const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url: treekeeper help options";
+
+/// Parses the command line of this process.
+///
+/// # Errors
+/// What is wrong with it, or the help text that it asks for.
+pub fn read() -> Result<Arguments, clap::Error> {
+    let line: Vec<OsString> = std::env::args_os().collect();
+    match options(&line) {
+        Some(page) => Err(page),
+        None => Arguments::from_arg_matches(&program().try_get_matches_from(line)?),
+    }
+}
 
 /// Returns the program as its help shows it.
 pub fn program() -> Command {
@@ -36,7 +48,7 @@ fn noted(command: Command) -> Command {
 }
 
 /// Returns the help about the options of every command, if that is what a command line asks for.
-pub fn options(line: &[OsString]) -> Option<clap::Error> {
+fn options(line: &[OsString]) -> Option<clap::Error> {
     let is_asked = matches!(line, [_, help, options] if help == "help" && options == "options");
     let page = Command::new("treekeeper")
         .about("Options of every command; they can be given before or after its name")

@@ -6,6 +6,7 @@
 
 mod action;
 mod arguments;
+mod choice;
 mod commands;
 mod config_pages;
 #[cfg(feature = "serve")]
@@ -33,7 +34,6 @@ mod original;
 mod plan_view;
 mod process_limits;
 mod progress_line;
-mod quick;
 mod reply;
 mod runtime;
 mod say;
@@ -69,7 +69,7 @@ pub fn main() -> ExitCode {
     if let Some(exit) = init::supervise() {
         return exit;
     }
-    let arguments = match quick::read() {
+    let arguments = match help::read() {
         Ok(arguments) => arguments,
         Err(error) => return answer(&error),
     };

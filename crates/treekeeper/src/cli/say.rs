@@ -137,7 +137,7 @@ pub fn lines(all: &[Line]) {
 /// `treekeeper explain` takes the code.
 fn reported(word: Word, code: Option<Code>, message: &str) {
     log("ERROR", code, message, || {
-        let word = word.as_str();
+        let word = word.into_str();
         let code = code.map(|code| format!("[{code}]")).unwrap_or_default();
         write_folded(&format!("{RED}{word}{code}{RED:#}: {message}"), 2);
     });

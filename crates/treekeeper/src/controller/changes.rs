@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use strum::{IntoStaticStr, VariantArray};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::daemon::DaemonReport;
 
 /// A part of what is published.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Topic {
     Status,
     Plan,
@@ -17,28 +19,6 @@ pub enum Topic {
 }
 
 impl Topic {
-    /// Every topic.
-    pub const ALL: [Topic; 6] = [
-        Topic::Status,
-        Topic::Plan,
-        Topic::Drift,
-        Topic::Hosts,
-        Topic::History,
-        Topic::Activity,
-    ];
-
-    /// Returns the word that programs read.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Topic::Status => "status",
-            Topic::Plan => "plan",
-            Topic::Drift => "drift",
-            Topic::Hosts => "hosts",
-            Topic::History => "history",
-            Topic::Activity => "activity",
-        }
-    }
-
     /// Returns the topics of which two reports say different things; when they were made doesn't count.
     pub(super) fn differing(old: &DaemonReport, new: &DaemonReport) -> Vec<Topic> {
         let as_new = DaemonReport {
@@ -54,7 +34,7 @@ impl Topic {
             Topic::History => old.commit != new.commit,
             Topic::Activity => false,
         };
-        Topic::ALL.into_iter().filter(changed).collect()
+        Topic::VARIANTS.iter().copied().filter(changed).collect()
     }
 }
 
@@ -71,7 +51,7 @@ impl Changes {
         let generation = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or_default();
         Changes {
             generation,
-            last: Topic::ALL.map(|topic| (topic, generation)).into(),
+            last: Topic::VARIANTS.iter().map(|topic| (*topic, generation)).collect(),
         }
     }
 
@@ -107,7 +87,7 @@ mod tests {
     fn a_reader_learns_what_changed_since_it_read() {
         let mut changes = Changes::new();
         let first = changes.generation();
-        assert_eq!(changes.since(0), Topic::ALL);
+        assert_eq!(changes.since(0), Topic::VARIANTS);
         assert_eq!(changes.since(first), []);
         changes.note(&[Topic::Hosts]);
         changes.note(&[Topic::Status, Topic::Activity]);
@@ -116,7 +96,7 @@ mod tests {
             [Topic::Status, Topic::Hosts, Topic::Activity]
         );
         assert_eq!(changes.since(first + 1), [Topic::Status, Topic::Activity]);
-        assert_eq!(changes.since(u64::MAX), Topic::ALL);
+        assert_eq!(changes.since(u64::MAX), Topic::VARIANTS);
     }
 
     #[test]

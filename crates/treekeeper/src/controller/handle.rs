@@ -27,8 +27,9 @@ const SILENT_MAX: Duration = Duration::from_secs(60);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
 
 /// What the daemon has published last.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, smart_default::SmartDefault)]
 pub struct Snapshot {
+    #[default(DaemonReport::of(&Known::default()))]
     pub report: DaemonReport,
     pub counters: Counters,
     /// Why the cluster can't be read now.
@@ -36,7 +37,9 @@ pub struct Snapshot {
     /// The first znodes that others have changed since the deployed commit.
     pub drifted: Arc<[ZnodePath]>,
     /// Whether this replica deploys and notifies; also while no replica has been elected.
+    #[default(true)]
     pub is_leader: bool,
+    #[default(Instant::now())]
     pub(super) beat: Instant,
 }
 
@@ -55,19 +58,6 @@ impl Snapshot {
     /// Returns when the daemon last showed that it is alive.
     pub fn beat(&self) -> Instant {
         self.beat
-    }
-}
-
-impl Default for Snapshot {
-    fn default() -> Snapshot {
-        Snapshot {
-            report: DaemonReport::of(&Known::default()),
-            counters: Counters::default(),
-            away: None,
-            drifted: Arc::default(),
-            is_leader: true,
-            beat: Instant::now(),
-        }
     }
 }
 

@@ -2,10 +2,10 @@
 //!
 //! All text inside is escaped and masked where the error is created; nothing here runs git.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use strum::Display;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::listed;
 
@@ -13,40 +13,53 @@ use super::complaint::fetch_hint;
 use super::text::escape;
 
 /// What is found instead of a tree file or a directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum EntryKind {
+    #[strum(to_string = "a file")]
     File,
+    #[strum(to_string = "a directory")]
     Directory,
     /// A symbolic link, which is never followed.
+    #[strum(to_string = "a symbolic link")]
     Symlink,
+    #[strum(to_string = "a submodule")]
     Submodule,
     /// A device, a pipe or anything else that a file system holds.
+    #[strum(to_string = "a special file")]
     Special,
 }
 
 /// The state of the remote's HEAD if it names no existing branch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum HeadKind {
     /// It names a commit and no branch.
+    #[strum(to_string = "is detached, it names no branch")]
     Detached,
     /// It names a branch that has no commit.
+    #[strum(to_string = "names a branch that doesn't exist")]
     Unborn,
 }
 
 /// The limit that a git process ran into.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum Limit {
     /// It ran too long.
+    #[strum(to_string = "its running time")]
     Wall,
     /// It was silent too long.
+    #[strum(to_string = "its silence")]
     Idle,
     /// It used too much processor time.
+    #[strum(to_string = "its processor time")]
     Cpu,
     /// It needed too much memory.
+    #[strum(to_string = "its memory")]
     AddressSpace,
     /// It wrote a file that is too large.
+    #[strum(to_string = "the size of a file that it wrote")]
     FileSize,
     /// It printed more than the request can produce.
+    #[strum(to_string = "its output")]
     Output,
 }
 
@@ -410,40 +423,6 @@ impl Limit {
             Limit::FileSize | Limit::Output => Some("repository_bytes"),
             Limit::Idle | Limit::Cpu => None,
         }
-    }
-}
-
-impl fmt::Display for Limit {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Limit::Wall => "its running time",
-            Limit::Idle => "its silence",
-            Limit::Cpu => "its processor time",
-            Limit::AddressSpace => "its memory",
-            Limit::FileSize => "the size of a file that it wrote",
-            Limit::Output => "its output",
-        })
-    }
-}
-
-impl fmt::Display for EntryKind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            EntryKind::File => "a file",
-            EntryKind::Directory => "a directory",
-            EntryKind::Symlink => "a symbolic link",
-            EntryKind::Submodule => "a submodule",
-            EntryKind::Special => "a special file",
-        })
-    }
-}
-
-impl fmt::Display for HeadKind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            HeadKind::Detached => "is detached, it names no branch",
-            HeadKind::Unborn => "names a branch that doesn't exist",
-        })
     }
 }
 

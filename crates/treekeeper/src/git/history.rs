@@ -22,17 +22,6 @@ pub(super) const LOG_ONE: [&str; 7] = [
     "--encoding=UTF-8",
 ];
 
-/// A commit's metadata as its author wrote it: print it through [`super::escape`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommitInfo {
-    /// `NAME <ADDRESS>`.
-    pub author: String,
-    /// When it was authored, ISO 8601 with the author's offset.
-    pub date: String,
-    /// The first paragraph of the message, in one line.
-    pub subject: String,
-}
-
 /// A commit of a list, as its author wrote it: print it through [`super::escape`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described {
@@ -161,28 +150,6 @@ impl Mirror {
                 _ => Err(self.damaged(format!("commit {to} is missing"))),
             },
         }
-    }
-
-    /// Returns author, date and subject of a commit of the mirror.
-    pub fn commit_info(&mut self, revision: &Revision) -> Result<CommitInfo, GitError> {
-        let format = "--format=%an <%ae>%x00%aI%x00%s%x00";
-        let arguments = LOG_ONE.into_iter().chain([format, revision.as_str(), "--"]);
-        self.repairing(|mirror| {
-            let output = mirror.git(arguments.clone(), Input::Empty)?;
-            let mut fields = output
-                .split(|byte| *byte == 0)
-                .map(|field| String::from_utf8_lossy(field).into_owned());
-            let mut field = || {
-                fields
-                    .next()
-                    .ok_or_else(|| mirror.damaged(format!("commit {revision} can't be read")))
-            };
-            Ok(CommitInfo {
-                author: field()?,
-                date: field()?,
-                subject: field()?,
-            })
-        })
     }
 
     /// Returns those of these commits that the mirror has; the signature is verified where there is one commit only,

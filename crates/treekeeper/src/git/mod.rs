@@ -4,7 +4,7 @@
 //! a work tree: files are read from the object store at a commit that was resolved once.
 //!
 //! Everything that comes out of a repository (names, subjects, branch names, git's output) is hostile text.
-//! Messages of [`GitError`] are already escaped; [`CommitInfo`] is not: print it through [`escape`].
+//! Messages of [`GitError`] are already escaped; [`Described`] is not: print it through [`escape`].
 
 mod below;
 mod blame;
@@ -48,7 +48,7 @@ pub use environment::Environment;
 pub use error::{EntryKind, GitError, HeadKind, Limit};
 pub use file_sink::FileSink;
 pub use halt::Halt;
-pub use history::{Ahead, CommitInfo, Described, Relation};
+pub use history::{Ahead, Described, Relation};
 pub use lasting::LastingGits;
 pub use listing::{Changed, Entry, How, read_listing};
 pub use mirror::Mirror;

@@ -54,10 +54,9 @@ impl ObjectId {
 
 impl Display for ObjectId {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        let digit = |half: u8| char::from_digit(u32::from(half), 16).unwrap_or('0');
-        let digits = |byte: &u8| [digit(byte >> 4), digit(byte & 15)];
-        let bytes = &self.hash[..usize::from(self.length)];
-        formatter.write_str(&bytes.iter().flat_map(digits).collect::<String>())
+        formatter.write_str(&treekeeper_core::model::hex(
+            &self.hash[..usize::from(self.length)],
+        ))
     }
 }
 

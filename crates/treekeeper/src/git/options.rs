@@ -5,6 +5,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use smart_default::SmartDefault;
+
 use super::environment::Environment;
 use super::error::GitError;
 use super::halt::Halt;
@@ -63,51 +65,37 @@ impl GitOptions {
 /// The limits of one git process; `None` or zero means unlimited.
 ///
 /// A lower limit that the environment already imposes stays.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct ProcessLimits {
     /// Wall-clock time.
+    #[default(Some(Duration::from_secs(300)))]
     pub wall_max: Option<Duration>,
     /// How long the remote may be silent or unreachable, over all attempts.
+    #[default(Some(Duration::from_secs(60)))]
     pub idle_max: Option<Duration>,
     /// Processor time, in seconds.
+    #[default(Some(300))]
     pub cpu_seconds_max: Option<u64>,
     /// Writable memory, in bytes; address space that is only reserved does not count.
+    #[default(Some(2 << 30))]
     pub memory_bytes_max: Option<u64>,
     /// Size of one file that git writes (a pack, so it limits the repository), in bytes.
+    #[default(Some(2 << 30))]
     pub file_bytes_max: Option<u64>,
     /// Number of open files.
+    #[default(Some(256))]
     pub open_files_max: Option<u64>,
 }
 
-impl Default for ProcessLimits {
-    fn default() -> ProcessLimits {
-        ProcessLimits {
-            wall_max: Some(Duration::from_secs(300)),
-            idle_max: Some(Duration::from_secs(60)),
-            cpu_seconds_max: Some(300),
-            memory_bytes_max: Some(2 << 30),
-            file_bytes_max: Some(2 << 30),
-            open_files_max: Some(256),
-        }
-    }
-}
-
 /// The limits of the tree files of one commit.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct ReadLimits {
     /// Of one tree file, in bytes.
+    #[default(256 << 20)]
     pub file_bytes_max: u64,
     /// Of all tree files together, in bytes.
+    #[default(2 << 30)]
     pub total_bytes_max: u64,
+    #[default(100_000)]
     pub files_max: usize,
-}
-
-impl Default for ReadLimits {
-    fn default() -> ReadLimits {
-        ReadLimits {
-            file_bytes_max: 256 << 20,
-            total_bytes_max: 2 << 30,
-            files_max: 100_000,
-        }
-    }
 }

@@ -32,7 +32,7 @@ impl Address {
         let url = Url::parse(text).ok().filter(is_plain);
         let url = url.ok_or("an address such as https://HOST/PATH is expected")?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("an address has no user and no password");
+            return Err("an address must not contain a user name or password");
         }
         Ok(Address(url))
     }

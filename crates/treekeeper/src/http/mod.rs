@@ -71,7 +71,13 @@ impl Client {
 
     async fn attempt(&self, call: Call) -> Result<Response<Bytes>, HttpError> {
         let (client, mut url) = (self.client_for(&call.address)?, call.address.0.clone());
-        let failed = |error| HttpError::of(call.address.to_string(), error);
+        let proxy = proxy_for(&call.address).map(|(name, _)| format!(" ({name} is set)"));
+        let failed = |error| {
+            HttpError::of(
+                format!("{}{}", call.address, proxy.as_deref().unwrap_or_default()),
+                error,
+            )
+        };
         let mut redirects = 0..REDIRECTS_MAX;
         let mut reply = loop {
             let request = client

@@ -50,9 +50,13 @@ pub(super) async fn send(way: &Way, message: &Message, cluster: &str, client: &C
                 (400 | 409 | 413 | 415 | 422, None) => (Answer::Rejected, Duration::ZERO),
                 (_, None) => (Answer::Later, Duration::ZERO),
             };
+            let about = match &message.content {
+                Content::Status(status) => format!(" for {:.12}", status.commit),
+                Content::News(_) => String::new(),
+            };
             Sent {
                 asked: asked.unwrap_or(least),
-                ..Sent::new(answer, format!("{origin} answered {status}"))
+                ..Sent::new(answer, format!("{origin} answered {status}{about}"))
             }
         }
         Err(error) => Sent::new(Answer::Later, error.to_string()),

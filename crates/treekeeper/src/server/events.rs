@@ -85,7 +85,7 @@ impl Listener {
 }
 
 fn event(generation: u64, topics: &[Topic]) -> Event {
-    let names: serde_json::Value = topics.iter().map(|topic| topic.as_str()).collect();
+    let names: serde_json::Value = topics.iter().map(|topic| topic.into_str()).collect();
     Event::default()
         .id(generation.to_string())
         .event("changed")

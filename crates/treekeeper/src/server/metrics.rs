@@ -10,6 +10,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use strum::VariantArray;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
@@ -123,9 +124,9 @@ fn gauge(registry: &mut Registry, name: &str, help: &str, value: impl TryInto<i6
 fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     let report = &snapshot.report;
     let states = Family::<StateLabel, Gauge>::default();
-    for state in Condition::ALL {
+    for &state in Condition::VARIANTS {
         let label = StateLabel {
-            treekeeper_state: state.as_str(),
+            treekeeper_state: state.into_str(),
         };
         states.get_or_create(&label).set(i64::from(report.state == state));
     }
@@ -206,8 +207,8 @@ fn hosts(registry: &mut Registry, report: &DaemonReport) {
 
 fn host_state(host: &treekeeper_core::report::status::HostReport) -> &'static str {
     match host.state {
-        HostState::Waiting | HostState::Deploying => HostState::Behind.word(),
-        state => state.word(),
+        HostState::Waiting | HostState::Deploying => HostState::Behind.into_str(),
+        state => state.into_str(),
     }
 }
 

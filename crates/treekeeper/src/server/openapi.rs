@@ -97,7 +97,7 @@ fn described(operation: &Operation, method: &str) -> Value {
     let mut described = json!({
         "operationId": format!("{method}-{}", name.trim_end_matches('-')),
         "summary": operation.summary,
-        "description": format!("Needs the role {}.", operation.action.role().as_str()),
+        "description": format!("Needs the role {}.", operation.action.role().into_str()),
         "parameters": [],
         "responses": {
             status: { "description": meaning, "content": operation.answer.map_or(events, |(name, _)| content(name)) },

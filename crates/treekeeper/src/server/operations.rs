@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use axum::Extension;
 use axum::handler::Handler;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -22,6 +23,7 @@ use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
 
 use super::api::{self, Form, WithCommits, WithText};
 use super::openapi::{Operation, document};
+use super::prefix::Prefix;
 use super::{Site, answer, events, orders};
 
 /// An operation, and what answers it.
@@ -162,8 +164,12 @@ fn action<Body: JsonSchema, T: 'static>(
     (operation, post(handler))
 }
 
-async fn openapi() -> Response {
-    answer::json(StatusCode::OK, &*DOCUMENT)
+async fn openapi(Extension(Prefix(prefix)): Extension<Prefix>) -> Response {
+    let mut document = DOCUMENT.clone();
+    if !prefix.is_empty() {
+        document["servers"][0]["url"] = prefix.into();
+    }
+    answer::json(StatusCode::OK, &document)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use smart_default::SmartDefault;
 use treekeeper_core::model::cluster::HostsPath;
 
 use super::acl::NewAcl;
@@ -26,19 +27,24 @@ pub enum Credentials {
 }
 
 /// How to open a session.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, SmartDefault)]
 pub struct SessionOptions {
     /// `HOST:PORT[,HOST:PORT...][/chroot]`.
+    #[default("127.0.0.1:2181".to_owned())]
     pub connect: String,
     pub tls: Option<TlsFiles>,
     pub credentials: Option<Credentials>,
     /// Allows sending credentials without TLS to servers on other machines.
     pub allow_plaintext: bool,
     /// The timeout to request; servers clamp it to 2 to 20 of their ticks.
+    // Long enough that a slow diff or a paused machine does not lose the lock.
+    #[default(Duration::from_secs(20))]
     pub session_timeout: Duration,
     /// How long to try to connect.
+    #[default(Duration::from_secs(6))]
     pub connect_timeout: Duration,
     /// How long one request may take.
+    #[default(Duration::from_secs(60))]
     pub request_timeout: Duration,
     /// The hosts' node; `None` for the one that the cluster names, else `/hosts`.
     pub hosts: Option<HostsPath>,
@@ -50,26 +56,6 @@ pub struct SessionOptions {
     pub new_acl: NewAcl,
     /// Accepts a server without a quorum, which can only be read from.
     pub read_only: bool,
-}
-
-impl Default for SessionOptions {
-    fn default() -> SessionOptions {
-        SessionOptions {
-            connect: "127.0.0.1:2181".to_owned(),
-            tls: None,
-            credentials: None,
-            allow_plaintext: false,
-            // Long enough that a slow diff or a paused machine does not lose the lock.
-            session_timeout: Duration::from_secs(20),
-            connect_timeout: Duration::from_secs(6),
-            request_timeout: Duration::from_secs(60),
-            hosts: None,
-            insists_on_hosts: false,
-            listed_hosts: Arc::default(),
-            new_acl: NewAcl::default(),
-            read_only: false,
-        }
-    }
 }
 
 impl SessionOptions {

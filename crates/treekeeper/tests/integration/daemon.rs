@@ -92,7 +92,7 @@ impl Replica {
     }
 
     fn wait_for(&self, state: &str) {
-        waiting::wait(state, || self.report().state.as_str() == state);
+        waiting::wait(state, || self.report().state.into_str() == state);
     }
 
     /// Gives an order, and returns its id, or why it is refused.
@@ -357,7 +357,7 @@ fn a_service_that_registers_is_read_alone() {
         listings.ends_with(&[count; 7])
     });
     assert!(is_quiet && listings.last() > Some(&0), "{listings:?}");
-    assert_eq!(replica.report().state.as_str(), "in-sync");
+    assert_eq!(replica.report().state.into_str(), "in-sync");
 }
 
 /// S2: what comes while the daemon works is not forgotten.

@@ -306,15 +306,15 @@ fn a_git_that_stays_says_what_others_do_and_is_started_once() {
 }
 
 #[test]
-fn a_commit_says_who_when_and_what_and_is_escaped_to_be_printed() {
+fn a_commit_says_who_and_what_and_is_escaped_to_be_printed() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let commit = repository.commit_index("subject \x1b[31mred\n\nbody");
-    let info = fetched(&repository).commit_info(&revision(&commit)).unwrap();
-    assert_eq!(
-        (info.author.as_str(), info.date.as_str()),
-        ("Ada <ada@example.com>", "2026-01-02T03:04:05+01:00")
-    );
+    let info = fetched(&repository)
+        .described(&[revision(&commit)])
+        .unwrap()
+        .remove(0);
+    assert_eq!(info.author, "Ada <ada@example.com>");
     assert_eq!(info.subject, "subject \x1b[31mred");
     assert_eq!(escape(&info.subject), "subject \\u{1b}[31mred");
 }

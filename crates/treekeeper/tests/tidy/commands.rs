@@ -48,7 +48,7 @@ fn strangers(room: &[Source]) -> Vec<String> {
 
 /// Returns the files that are no variant of the list of commands, and the variants without a file.
 fn unlisted(list: &str, names: &[String]) -> Vec<String> {
-    let (_, variants) = list.split_once("\ncommands! {").unwrap_or_default();
+    let (_, variants) = list.split_once("\npub enum Command {").unwrap_or_default();
     let variants = variants.split('}').next().unwrap_or_default();
     let typed = |line: &str| {
         // Some commands can be left out of a build.
@@ -77,7 +77,7 @@ fn a_command_that_knows_another_or_is_not_listed_is_seen() {
     assert_eq!(strangers(&made("use crate::cli::commands::sync;")).len(), 1);
     assert_eq!(strangers(&made("use super::sync::SyncArgs;")).len(), 1);
     assert!(strangers(&made("use crate::cli::say;\nuse crate::app::sync;")).is_empty());
-    let list = "\ncommands! {\n    Plan(plan::PlanArgs),\n    DevServer(x::Y),\n}\n";
+    let list = "\npub enum Command {\n    Plan(plan::PlanArgs),\n    DevServer(x::Y),\n}\n";
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     assert!(unlisted(list, &names(&["plan", "dev-server"])).is_empty());
     assert_eq!(unlisted(list, &names(&["plan", "sync"])).len(), 2);

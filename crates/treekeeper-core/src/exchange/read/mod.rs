@@ -20,6 +20,7 @@ use self::guesses::{Guesses, Verdict};
 use super::{Fault, Found, Stat};
 use crate::model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
 use crate::operation::{OpFault, Scope};
+use smart_default::SmartDefault;
 
 /// How many reads a request holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,30 +32,22 @@ pub enum ReadMethod {
 }
 
 /// Limits of requests and of what is in flight.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, SmartDefault)]
 pub struct ReadLimits {
     /// Reads per request: more gain nothing, fewer cost (docs/internals/performance.md).
+    #[default(1_000)]
     pub batch_reads_max: usize,
     /// Requests in flight to a nearby server, so that it has work while a reply is decoded.
+    #[default(4)]
     pub batches_in_flight_max: usize,
     /// Requests in flight to a distant server, where latency dominates.
+    #[default(8)]
     pub far_batches_in_flight_max: usize,
     /// Single reads in flight on old servers.
+    #[default(64)]
     pub singles_in_flight_max: usize,
     /// Bytes that the chroot adds to each path.
     pub chroot_bytes: usize,
-}
-
-impl Default for ReadLimits {
-    fn default() -> ReadLimits {
-        ReadLimits {
-            batch_reads_max: 1_000,
-            batches_in_flight_max: 4,
-            far_batches_in_flight_max: 8,
-            singles_in_flight_max: 64,
-            chroot_bytes: 0,
-        }
-    }
 }
 
 /// A server is distant if no answer came faster than this.

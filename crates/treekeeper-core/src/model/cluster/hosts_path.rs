@@ -3,21 +3,16 @@
 use std::fmt;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::{Deserialize, Deserializer, Serialize, de};
+use smart_default::SmartDefault;
 
 use super::HOSTS_PATH;
 use crate::model::{ZnodePath, printable};
 
 /// The top-level znode whose `version` says what hosts should run, and in which they report theirs.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, SmartDefault, Serialize, JsonSchema)]
 #[schemars(with = "String")]
-pub struct HostsPath(ZnodePath);
-
-impl Default for HostsPath {
-    fn default() -> HostsPath {
-        HostsPath(ZnodePath::fixed(HOSTS_PATH))
-    }
-}
+pub struct HostsPath(#[default(ZnodePath::fixed(HOSTS_PATH))] ZnodePath);
 
 impl HostsPath {
     /// Returns the path that a text names.
@@ -49,12 +44,6 @@ impl fmt::Display for HostsPath {
     /// Writes the path, safe to print.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&printable(self.0.as_str()))
-    }
-}
-
-impl Serialize for HostsPath {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.0.as_str())
     }
 }
 

@@ -1,20 +1,20 @@
 //! The cluster's lock: which nodes it is.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use strum::Display;
 
 /// Which other syncers the lock excludes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum LockStyle {
-    /// `/ZktoolsLocks/,hosts`, as zc.zkdeployment up to 0.14.
+    /// /ZktoolsLocks/,hosts (zc.zkdeployment up to 0.14).
     #[default]
     Zktools,
-    /// `/hosts-lock`, as zc.zkdeployment from 0.14.1 on.
+    /// /hosts-lock (zc.zkdeployment from 0.14.1).
     Kazoo,
-    /// Both, zktools' first.
+    /// Both of them.
     Both,
 }
 
@@ -26,15 +26,5 @@ impl LockStyle {
             LockStyle::Kazoo => "the kazoo lock",
             LockStyle::Both => "both locks",
         }
-    }
-}
-
-impl fmt::Display for LockStyle {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            LockStyle::Zktools => "zktools",
-            LockStyle::Kazoo => "kazoo",
-            LockStyle::Both => "both",
-        })
     }
 }

@@ -76,7 +76,7 @@ impl Meaning {
     }
 
     fn layering(&self) -> String {
-        format!("overlays as `{}`", self.overlay.word())
+        format!("overlays as `{}`", self.overlay.into_str())
     }
 
     fn mounting(&self) -> String {

@@ -78,12 +78,12 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &Saving<'_>) -> fmt::Result {
     write!(
         out,
         ",\"overlay\":\"{}\",\"prune_roots\":{},\"bump\":\"{}\"",
-        saving.overlay.word(),
+        saving.overlay.into_str(),
         saving.prune_roots,
-        saving.bump.word()
+        saving.bump.into_str()
     )?;
     if saving.on_drift != OnDrift::Overwrite {
-        write!(out, ",\"on_drift\":\"{}\"", saving.on_drift.word())?;
+        write!(out, ",\"on_drift\":\"{}\"", saving.on_drift.into_str())?;
     }
     out.write_str("}")?;
     field(out, "key", &saving.key.hex())?;

@@ -37,7 +37,7 @@ fn look(revision: &str, outcome: Outcome) -> Ending {
 
 fn said(known: &Known) -> String {
     let report = DaemonReport::of(known);
-    format!("{}: {}", report.state.as_str(), report.sentence)
+    format!("{}: {}", report.state.into_str(), report.sentence)
 }
 
 fn drift(set: usize) -> Drift {

@@ -152,7 +152,7 @@ impl Daemon<'_> {
     pub(super) fn publish(&self) {
         let report = DaemonReport::of(&self.known);
         let published = Published {
-            state: report.state.as_str(),
+            state: report.state.into_str(),
             commit: report.commit,
             target: report.target,
             reasons: report.blockers,

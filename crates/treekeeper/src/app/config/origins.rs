@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use treekeeper_core::model::Overlay;
 use treekeeper_core::model::cluster::LockStyle;
+use treekeeper_core::model::secret::masked_text;
 
 use super::catalogue::{KeyEntry, keys};
 use super::environment;
@@ -128,6 +128,7 @@ fn value(
         key: &key.key,
         value: match key.key.as_str() {
             "git.url" => value.as_ref().map(without_password),
+            "notify" | "commit_status.url" => value.map(without_url_secrets),
             _ => value,
         },
         otherwise: &key.otherwise,
@@ -158,9 +159,32 @@ fn given(key: &str, overrides: &Overrides) -> Option<String> {
         "git.branch" => overrides.branch.clone(),
         "git.path" => overrides.path.clone(),
         "git.mirror" => overrides.tree_directory.as_ref().map(directory),
-        "overlay" => overrides.overlay.map(Overlay::word).map(str::to_owned),
+        "overlay" => overrides.overlay.map(|overlay| overlay.into_str().to_owned()),
         "lock" => overrides.lock.as_ref().map(LockStyle::to_string),
         _ => None,
+    }
+}
+
+/// Masks what looks secret in the address of a recipient.
+fn without_url_secrets(value: toml::Value) -> toml::Value {
+    match value {
+        toml::Value::String(text) => masked_text(&text).into(),
+        toml::Value::Array(all) => all
+            .into_iter()
+            .map(without_url_secrets)
+            .collect::<Vec<_>>()
+            .into(),
+        toml::Value::Table(table) => {
+            let shown = |(key, value)| {
+                if key == "url" {
+                    (key, without_url_secrets(value))
+                } else {
+                    (key, value)
+                }
+            };
+            toml::Value::Table(table.into_iter().map(shown).collect())
+        }
+        other => other,
     }
 }
 

@@ -238,7 +238,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
             format!(
                 "{} is there: a syncer that takes the {} lock is not excluded by {}",
                 other.directory(),
-                other.word(),
+                other.into_str(),
                 ours.locks()
             ),
             "while such a syncer is about: `lock = \"both\"`; when there is none any more, delete that node",

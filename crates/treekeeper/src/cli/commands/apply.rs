@@ -65,7 +65,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
         adopt: options.adopt,
         allow_rewind: options.allow_rewind,
         allow_delete: options.allow_delete,
-        on_drift: options.on_drift.asked(),
+        on_drift: options.on_drift.asked,
         ..Overrides::default()
     };
     let here = || apply_here(global, options, &overrides);
@@ -92,10 +92,10 @@ fn apply_here(global: &Global, options: &ApplyArgs, overrides: &Overrides) -> Re
     let keeps = |mode| mode == OnDrift::Keep;
     if options
         .on_drift
-        .asked()
+        .asked
         .is_some_and(|asked| keeps(asked) != keeps(saved.options.on_drift))
     {
-        let saved = saved.options.on_drift.word();
+        let saved = saved.options.on_drift.into_str();
         return Err(Problem::usage(format!(
             "the plan was made with --on-drift {saved}, which chose its operations"
         ))

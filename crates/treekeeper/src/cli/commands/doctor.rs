@@ -65,7 +65,7 @@ fn as_text(report: &FindingsReport, columns: Option<usize>) -> String {
             Level::Warning => YELLOW,
             Level::Fail => RED,
         };
-        let word = finding.level.word();
+        let word = finding.level.into_str();
         let line = format!(
             "{style}{word:7}{style:#}  {:width$}  {}",
             finding.subject, finding.text

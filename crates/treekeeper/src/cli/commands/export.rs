@@ -5,7 +5,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::code::Code;
@@ -24,6 +24,7 @@ use crate::app::session::on_session;
 use crate::app::snapshot::{self, Taker};
 use crate::app::znode_path::znode_path;
 use crate::app::{Problem, export_files as files, export_secrets};
+use crate::cli::choice::choice;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};
@@ -41,15 +42,6 @@ const EXAMPLES: &str = "Examples:
 
 After a commit of what is exported, the plan is empty.";
 
-/// How znodes become files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum LayoutArg {
-    /// Each znode is a file with exactly its bytes, or a directory if it has children
-    Files,
-    /// Each znode is a key of one YAML file, with its text
-    Leaves,
-}
-
 /// What only a tree file has.
 const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "output", "snapshot"];
 
@@ -66,8 +58,8 @@ pub struct ExportArgs {
     #[arg(value_name = "DIR|FILE", requires = "layout", conflicts_with_all = NOT_IN_A_LAYOUT)]
     directory: Option<PathBuf>,
     /// Write what a sync can mount, in place of a tree file
-    #[arg(long, value_name = "LAYOUT", requires = "directory", conflicts_with_all = NOT_IN_A_LAYOUT)]
-    layout: Option<LayoutArg>,
+    #[arg(long, value_name = "LAYOUT", value_parser = choice::<Layout>(), requires = "directory", conflicts_with_all = NOT_IN_A_LAYOUT)]
+    layout: Option<Layout>,
     /// Also mount the files in treekeeper.toml of the working directory, so that a sync makes the same znodes of them
     #[arg(long, requires = "layout", conflicts_with_all = NOT_IN_A_LAYOUT)]
     mount: bool,
@@ -116,7 +108,7 @@ pub fn run(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
 fn export_files(
     global: &Global,
     options: &ExportArgs,
-    layout: LayoutArg,
+    layout: Layout,
     directory: &Path,
 ) -> Result<Exit, Problem> {
     let settings = global.settings()?;
@@ -130,15 +122,11 @@ fn export_files(
     let is_yaml = directory
         .extension()
         .is_some_and(|end| end == "yaml" || end == "yml");
-    let layout = match layout {
-        LayoutArg::Leaves if !is_yaml => {
-            return Err(Problem::usage(
-                "--layout leaves writes one YAML file: name it FILE.yaml",
-            ));
-        }
-        LayoutArg::Leaves => Layout::Leaves,
-        LayoutArg::Files => Layout::Files,
-    };
+    if layout == Layout::Leaves && !is_yaml {
+        return Err(Problem::usage(
+            "--layout leaves writes one YAML file: name it FILE.yaml",
+        ));
+    }
     let mount = match options.mount {
         true => Some(files::mount_of(&path, directory, layout)?),
         false => None,

@@ -47,34 +47,9 @@ pub mod validate;
 
 use clap::Subcommand;
 
-/// Defines the list of commands, and a way to build the options of one of them alone.
-macro_rules! commands {
-    ($($(#[$feature:meta])* $variant:ident($arguments:ty),)*) => {
-        /// The commands, in the order in which help lists them; what each does is said by its arguments.
-        #[derive(Debug, Subcommand)]
-        pub enum Command {
-            $($(#[$feature])* $variant($arguments),)*
-        }
-
-        impl Command {
-            /// Returns what adds the command of this name to a program, and no other one.
-            pub fn alone(name: &str) -> Option<fn(clap::Command) -> clap::Command> {
-                $($(#[$feature])* {
-                    #[derive(Subcommand)]
-                    enum Alone {
-                        $variant($arguments),
-                    }
-                    if Alone::has_subcommand(name) {
-                        return Some(Alone::augment_subcommands);
-                    }
-                })*
-                None
-            }
-        }
-    };
-}
-
-commands! {
+/// The commands, in the order in which help lists them; what each does is said by its arguments.
+#[derive(Debug, Subcommand)]
+pub enum Command {
     Sync(sync::SyncArgs),
     Plan(plan::PlanArgs),
     Apply(apply::ApplyArgs),

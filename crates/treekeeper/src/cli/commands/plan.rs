@@ -95,7 +95,7 @@ fn request(options: &PlanArgs) -> SyncRequest {
             ..Grants::default()
         },
         check: options.check,
-        on_drift: options.on_drift.asked(),
+        on_drift: options.on_drift.asked,
         ..SyncRequest::default()
     }
 }

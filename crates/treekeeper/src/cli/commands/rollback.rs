@@ -69,7 +69,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
         force: options.force,
         prune_roots: options.prune_roots,
         allow_delete: options.allow_delete,
-        on_drift: options.on_drift.asked(),
+        on_drift: options.on_drift.asked,
         lock_wait_ms: options.lock_wait.milliseconds(),
         ..Overrides::default()
     };

@@ -5,20 +5,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
+use treekeeper_core::reconciler::{Drift, Syncing};
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::exit::Exit;
 
 use crate::app::changed_files::ChangedFiles;
-use crate::app::config::{DriftKey, MetricsKey, ServeKeys, SyncKey};
+use crate::app::config::{MetricsKey, ServeKeys};
+use crate::app::notify::Recipient;
 use crate::app::serve::ServeSettings;
 use crate::app::{Problem, settings};
+use crate::cli::choice::choice;
 use crate::cli::daemon_log::DaemonLog;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
@@ -70,11 +73,11 @@ pub struct ServeArgs {
     #[arg(long, value_name = "DURATION")]
     session_timeout: Option<String>,
     /// What to do with a new commit [default: auto]
-    #[arg(long, value_name = "WHAT")]
-    sync: Option<SyncArg>,
+    #[arg(long, value_name = "WHAT", value_parser = choice::<Syncing>())]
+    sync: Option<Syncing>,
     /// What to do about changes that others make to the tree [default: report]
-    #[arg(long, value_name = "WHAT")]
-    drift: Option<DriftArg>,
+    #[arg(long, value_name = "WHAT", value_parser = choice::<Drift>())]
+    drift: Option<Drift>,
     #[command(flatten)]
     on_drift: OnDriftArgs,
     /// File of tokens that say who may do what: lines of `name role sha256`
@@ -90,8 +93,8 @@ pub struct ServeArgs {
     #[arg(long)]
     allow_plaintext: bool,
     /// Who may read /metrics [default: token]
-    #[arg(long, value_name = "WHO")]
-    metrics: Option<MetricsArg>,
+    #[arg(long, value_name = "WHO", value_parser = choice::<MetricsKey>())]
+    metrics: Option<MetricsKey>,
     /// File of the certificate, as PEM: without one, it speaks plain HTTP
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_certificate: Option<PathBuf>,
@@ -101,32 +104,6 @@ pub struct ServeArgs {
     /// Check the configuration and exit
     #[arg(long)]
     check: bool,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum SyncArg {
-    /// Deploy it
-    Auto,
-    /// Plan it and wait for `treekeeper sync`
-    Manual,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum DriftArg {
-    /// Don't look for them
-    Off,
-    /// Report them
-    Report,
-    /// Revert them, at most three times an hour where they come back
-    Heal,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum MetricsArg {
-    /// Whoever has a token
-    Token,
-    /// Everybody
-    Open,
 }
 
 impl ServeArgs {
@@ -142,28 +119,9 @@ impl ServeArgs {
         set(&mut keys.rescan, self.rescan.clone());
         set(&mut keys.stale_max, self.stale_max.clone());
         set(&mut keys.session_timeout, self.session_timeout.clone());
-        set(
-            &mut keys.sync,
-            self.sync.map(|sync| match sync {
-                SyncArg::Auto => SyncKey::Auto,
-                SyncArg::Manual => SyncKey::Manual,
-            }),
-        );
-        set(
-            &mut keys.drift,
-            self.drift.map(|drift| match drift {
-                DriftArg::Off => DriftKey::Off,
-                DriftArg::Report => DriftKey::Report,
-                DriftArg::Heal => DriftKey::Heal,
-            }),
-        );
-        set(
-            &mut keys.metrics,
-            self.metrics.map(|metrics| match metrics {
-                MetricsArg::Token => MetricsKey::Token,
-                MetricsArg::Open => MetricsKey::Open,
-            }),
-        );
+        set(&mut keys.sync, self.sync);
+        set(&mut keys.drift, self.drift);
+        set(&mut keys.metrics, self.metrics);
         set(&mut keys.tokens, self.tokens.clone().map(Some));
         set(
             &mut keys.hosts,
@@ -233,7 +191,7 @@ impl Configured {
         let mut syncer = syncer(settings, connection, LockWait::default())?;
         syncer
             .policy
-            .for_daemon(serve.schedule.drift, options.on_drift.asked());
+            .for_daemon(serve.schedule.drift, options.on_drift.asked);
         let reader = Reader::new(
             syncer.clone(),
             repository.clone(),
@@ -271,23 +229,47 @@ impl Running {
             return Err(Problem::configuration(text).with_hint("restart it, or put `listen` in [serve] back"));
         }
         self.handle.configure(configured.settings);
-        self.publish(configured.hooks, configured.reception, configured.audience);
+        self.hooks.replace(&configured.hooks);
+        self.audience.send_replace(configured.audience);
+        let old = self.reception.send_replace(configured.reception);
+        tokio::spawn(async move { old.reader.close().await });
         Ok(())
     }
 
-    /// Takes new tokens, secrets and certificates; the daemon keeps its caches unless its own credentials have changed.
-    fn renew(&self, configured: Configured) {
-        if self.audience.borrow().connection != configured.audience.connection {
-            self.handle.configure(configured.settings);
-        }
-        self.publish(configured.hooks, configured.reception, configured.audience);
-    }
-
-    fn publish(&self, hooks: Hooks, reception: Reception, audience: Audience) {
-        self.hooks.replace(&hooks);
-        self.audience.send_replace(audience);
-        let old = self.reception.send_replace(reception);
-        tokio::spawn(async move { old.reader.close().await });
+    /// Takes new tokens, secrets and certificates, each kind on its own: a broken file must not keep a revoked token alive.
+    fn renew(&self, settings: &settings::Settings, options: &ServeArgs) -> Result<(), Problem> {
+        let (serve, repository) = (settings.serve()?, settings.repository()?);
+        let followed = Followed::new(repository.branch(), repository.server_path());
+        let hooks = settings
+            .webhook_secrets()
+            .map(|secrets| Hooks::new(HookSecrets::new(secrets), followed));
+        let recipients = |new: Vec<Recipient>| {
+            // Replacing them ends their pauses.
+            let secrets = |all: &[Recipient]| all.iter().map(|it| it.way.secret()).collect::<Vec<_>>();
+            if secrets(&self.audience.borrow().recipients) != secrets(&new) {
+                self.audience.send_modify(|audience| audience.recipients = new);
+            }
+        };
+        let connection = |new: SessionOptions| {
+            let new = SessionOptions {
+                session_timeout: serve.session_timeout,
+                ..new
+            };
+            if self.audience.borrow().connection == new {
+                return Ok(());
+            }
+            self.take(Configured::read(settings, options, &self.cache)?)
+        };
+        let renewed = [
+            serve
+                .tokens()
+                .map(|tokens| self.reception.send_modify(|it| it.tokens = tokens)),
+            certificate(&serve).map(|tls| self.reception.send_modify(|it| it.tls = tls)),
+            hooks.map(|hooks| self.hooks.replace(&hooks)),
+            settings.recipients(&repository).map(recipients),
+            settings.connection().and_then(connection),
+        ];
+        renewed.into_iter().collect()
     }
 }
 
@@ -374,8 +356,8 @@ async fn reload(
                 (read, "The configuration was read again.", "The configuration can't be used: the one before still counts.")
             }
             () = files.changed() => {
-                let read = Configured::read(&settings, options, &running.cache).map(|configured| running.renew(configured));
-                (read, "Changed tokens, secrets or certificates were reloaded.", "A changed token, secret or certificate cannot be used, so the previous ones stay.")
+                let read = running.renew(&settings, options);
+                (read, "Changed tokens, secrets or certificates were reloaded.", "A changed token, secret or certificate cannot be used, so its previous value stays.")
             }
         };
         let text = read.inspect_err(say::problem).map_or(failed, |()| done);

@@ -153,7 +153,7 @@ fn overrides(options: &SyncArgs) -> Overrides {
         adopt: options.adopt,
         prune_roots: options.prune_roots,
         repair: options.repair,
-        on_drift: options.on_drift.asked(),
+        on_drift: options.on_drift.asked,
         lock_wait_ms: options.lock_wait.milliseconds(),
     }
 }

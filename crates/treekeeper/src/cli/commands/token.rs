@@ -1,10 +1,11 @@
 //! `token new`: lets somebody use the daemon.
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use treekeeper_core::access::{Holder, Role};
 use treekeeper_core::report::exit::Exit;
 
 use crate::app::{Problem, tokens};
+use crate::cli::choice::choice;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::say;
@@ -40,18 +41,8 @@ struct NewArgs {
     /// Whose it is, such as ada or ci@example.com: shown with what is done by it
     name: String,
     /// What it is good for
-    #[arg(long)]
-    role: RoleArg,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum RoleArg {
-    /// Read everything but secrets
-    Viewer,
-    /// Also sync, pause, stop and abort
-    Operator,
-    /// Also resume, roll back, unpin, and override refusals
-    Admin,
+    #[arg(long, value_parser = choice::<Role>())]
+    role: Role,
 }
 
 /// Makes a token.
@@ -59,11 +50,7 @@ pub fn run(global: &Global, options: &TokenArgs) -> Result<Exit, Problem> {
     let TokenCommand::New(options) = &options.command;
     let new = tokens::new(&Holder {
         name: options.name.clone(),
-        role: match options.role {
-            RoleArg::Viewer => Role::Viewer,
-            RoleArg::Operator => Role::Operator,
-            RoleArg::Admin => Role::Admin,
-        },
+        role: options.role,
     })?;
     if global.json {
         print_ok(&new)?;

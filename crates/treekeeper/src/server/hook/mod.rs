@@ -16,6 +16,7 @@ use futures_util::StreamExt;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use strum::IntoStaticStr;
 use tokio::time::timeout;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
@@ -65,7 +66,8 @@ const DELIVERIES: [&str; 7] = [
 ];
 
 /// What becomes of a webhook.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub(super) enum Verdict {
     /// It makes a look.
     Accepted,
@@ -80,18 +82,6 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
-    /// Returns the label of the metric.
-    fn as_str(self) -> &'static str {
-        match self {
-            Verdict::Accepted => "accepted",
-            Verdict::Repeated => "repeated",
-            Verdict::OtherBranch => "other_branch",
-            Verdict::OtherRepository => "other_repository",
-            Verdict::Refused => "refused",
-            Verdict::Throttled => "throttled",
-        }
-    }
-
     fn answer(self) -> (StatusCode, &'static str) {
         match self {
             Verdict::Accepted => (StatusCode::ACCEPTED, "looking\n"),
@@ -185,7 +175,7 @@ impl Hooks {
         for (name, value) in known {
             all.append(name, value);
         }
-        self.judge(&all, body, Timestamp::now().as_second()).as_str()
+        self.judge(&all, body, Timestamp::now().as_second()).into_str()
     }
 
     pub(super) fn judge(&self, headers: &HeaderMap, body: &[u8], now: i64) -> Verdict {
@@ -212,7 +202,7 @@ impl Hooks {
         let forge = FORGES.iter().find(|(header, _)| headers.contains_key(*header));
         let labels = HookLabels {
             forge: forge.map_or("other", |(_, forge)| forge),
-            verdict: verdict.as_str(),
+            verdict: verdict.into_str(),
         };
         self.counted.get_or_create(&labels).inc();
         verdict

@@ -80,7 +80,7 @@ impl Row {
                 ActivityKind::Failure => BAD,
                 _ => PLAIN,
             },
-            word: activity.kind.as_str(),
+            word: activity.kind.into_str(),
             text: activity.text.clone(),
             by: activity.by.clone().unwrap_or_default(),
         }
@@ -94,7 +94,7 @@ impl Row {
                 ActionState::Pending => WAIT,
                 ActionState::Refused | ActionState::Failed | ActionState::Unknown => BAD,
             },
-            word: entry.state.as_str(),
+            word: entry.state.into_str(),
             text: entry.sentence(),
             by: format!("{}, action {}", entry.by, entry.id),
         }
@@ -105,7 +105,7 @@ impl Row {
         let advice = entry.lines().into_iter().filter_map(|line| match line {
             Line::Warning(text) => Some((WAIT, "warning", text)),
             Line::Hint(text) => Some((PLAIN, "hint", text)),
-            Line::Problem { word, text, .. } if text != entry.result => Some((BAD, word.as_str(), text)),
+            Line::Problem { word, text, .. } if text != entry.result => Some((BAD, word.into_str(), text)),
             _ => None,
         });
         let row = |(tone, word, text)| Row {
@@ -161,7 +161,7 @@ pub(crate) async fn activity(
     let mut activities = site.handle.activity().activities;
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
-        let word = activity.kind.as_str();
+        let word = activity.kind.into_str();
         match kinds.iter_mut().find(|(known, ..)| *known == word) {
             Some((_, count, ..)) => *count += 1,
             None => kinds.push((
@@ -173,7 +173,7 @@ pub(crate) async fn activity(
         }
     }
     kinds.sort_by_key(|(word, ..)| *word);
-    activities.retain(|activity| asked.kind.is_empty() || activity.kind.as_str() == asked.kind);
+    activities.retain(|activity| asked.kind.is_empty() || activity.kind.into_str() == asked.kind);
     activities.retain(|activity| asked.before.is_none_or(|before| activity.id < before));
     let shown: Vec<&Activity> = activities.iter().rev().take(ROWS_MAX).collect();
     let last = shown.last().filter(|_| activities.len() > shown.len());

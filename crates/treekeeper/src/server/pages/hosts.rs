@@ -8,6 +8,7 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use strum::VariantArray;
 use treekeeper_core::model::short_version;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hosts::{HostRow, HostState, HostsReport};
@@ -76,7 +77,7 @@ impl Row {
             version: host.version.as_deref().map(short_version).unwrap_or_default(),
             last: host.last.clone().unwrap_or_default(),
             tone: tone(host.state),
-            word: host.state.word(),
+            word: host.state.into_str(),
             detail: details.join("; "),
             error: host.error.clone().unwrap_or_default(),
         }
@@ -129,9 +130,10 @@ fn page(frame: Frame, report: &HostsReport, asked: &Asked) -> HostsPage {
     let mut hosts: Vec<&HostRow> = report.hosts.iter().collect();
     hosts.sort_by_key(|host| rank(host.state));
     let count = |state: HostState| hosts.iter().filter(|host| host.state == state).count();
-    let mut states: Vec<_> = HostState::ALL
-        .into_iter()
-        .map(|state| (state.word(), count(state)))
+    let mut states: Vec<_> = HostState::VARIANTS
+        .iter()
+        .copied()
+        .map(|state| (state.into_str(), count(state)))
         .filter(|(_, count)| *count > 0)
         .map(|(word, count)| {
             (
@@ -147,7 +149,7 @@ fn page(frame: Frame, report: &HostsReport, asked: &Asked) -> HostsPage {
     }
     let (all, converged) = (hosts.len(), count(HostState::Converged));
     let there = all - count(HostState::Missing);
-    hosts.retain(|host| asked.state.is_empty() || host.state.word() == asked.state);
+    hosts.retain(|host| asked.state.is_empty() || host.state.into_str() == asked.state);
     let next = asked.from.saturating_add(ROWS_MAX);
     let left_out = hosts.len().saturating_sub(next);
     let more = [("state", &asked.state[..]), ("from", &next.to_string())];

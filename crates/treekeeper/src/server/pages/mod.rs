@@ -78,7 +78,7 @@ impl Frame {
                 .holder
                 .as_ref()
                 .map(|holder| (holder.name.clone(), holder.role)),
-            word: state.as_str(),
+            word: state.into_str(),
             tone: tone(state),
             is_stopped,
             is_live: false,

@@ -245,7 +245,7 @@ pub(crate) async fn ask(
     };
     let needs = match may(&site, &caller, act.action) {
         true => "",
-        false => act.action.role().as_str(),
+        false => act.action.role().into_str(),
     };
     let report = site.handle.snapshot().report;
     let force = if asked.force { " --force" } else { "" };

@@ -114,7 +114,7 @@ impl HostView {
         HostView {
             name: host.name.clone(),
             tone: tone(host.state),
-            word: host.state.word(),
+            word: host.state.into_str(),
             version: host.version.as_deref().map(short_version).unwrap_or_default(),
             error: host.error.clone().unwrap_or_default(),
         }

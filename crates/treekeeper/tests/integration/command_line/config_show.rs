@@ -309,3 +309,14 @@ fn what_is_shown_is_a_configuration_with_the_same_values() {
     assert_eq!(values("second.toml").0, first);
     assert_eq!(first["cluster"].as_str(), Some("a \"b\""));
 }
+
+#[test]
+fn credentials_in_the_address_of_a_recipient_are_not_shown() {
+    let treekeeper = Treekeeper::offline();
+    treekeeper.configure("[[notify]]\nurl = 'https://ada:hunter2@example.com/x?token=hunter2'\n");
+    let shown = treekeeper.stdout(&["config", "show"]);
+    assert!(
+        shown.contains("example.com/x") && !shown.contains("hunter2"),
+        "{shown}"
+    );
+}

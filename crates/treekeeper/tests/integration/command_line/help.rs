@@ -195,8 +195,8 @@ fn the_options_of_every_command_are_shown_once() {
               original did
 
               Possible values:
-              - merge:   Property by property
-              - replace: Entire nodes, as the original
+              - merge:   Property by property; two overlays may not disagree
+              - replace: Entire znodes, and the last file wins, as in zc.zkdeployment
 
           --lock <STYLE>
               Which other syncers the lock excludes

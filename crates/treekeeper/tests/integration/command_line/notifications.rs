@@ -122,6 +122,10 @@ fn who_refuses_or_hangs_holds_up_nobody() {
     let line = line.replace(&gone.url, "http://HOST");
     assert_snapshot!(line, @"warning: gone is notified of nothing more until the configuration is read again: http://HOST answered 410");
     hanging.wait_for(1);
+    // Another file's change enables nobody again.
+    desk.treekeeper
+        .file("hook-secret", "another secret of some length");
+    daemon.line_with("were reloaded");
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     desk.wait_for(&commit);
     assert_eq!(events(&well.wait_for(2)), ["1-synced", "2-synced"]);

@@ -89,6 +89,11 @@ fn below_a_path_every_link_stays_below_it() {
         let links = page.matches("=\"/").count();
         assert!(links > 5 && links == page.matches("=\"/zk/").count(), "{page}");
     }
+    let (_, document) = ask(&configured, "GET /zk/api/v1/openapi.json", "Accept: */*");
+    assert_eq!(
+        serde_json::from_str::<serde_json::Value>(&document).unwrap()["servers"][0]["url"],
+        "/zk"
+    );
     let (_, page) = ask(&told, "GET /history", "X-Forwarded-Prefix: //example.com/\"><b>");
     assert!(!page.contains("example.com"), "{page}");
 }

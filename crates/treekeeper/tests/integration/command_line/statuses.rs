@@ -161,3 +161,23 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
     wait("the converged commit", || states().len() == 3);
     assert_eq!(states(), ["pending", "running", "success"]);
 }
+
+#[test]
+fn an_empty_token_file_is_not_taken_and_holds_up_no_other_file() {
+    let server = Receiver::start(&[Reply::Status(201)]);
+    let desk = desk("github", &server);
+    let (mut daemon, address) = desk.serve(&["--poll", "1s"]);
+    server.wait_for(1);
+    desk.treekeeper.file("token", "");
+    daemon.line_with("has a token that is empty");
+    desk.treekeeper
+        .file("hook-secret", "another secret of some length");
+    let head = "POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: another secret of some length";
+    daemon.line_with("has a token that is empty");
+    assert_eq!(super::serve::request(&address, head, "{}").0, 202);
+    desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    assert_eq!(
+        server.wait_for(2)[1].header("authorization"),
+        format!("Bearer {TOKEN}")
+    );
+}

@@ -40,8 +40,8 @@ pub struct AgentKeys {
     #[default = "10s"]
     pub retry_pause: String,
     /// What a failed deploy does: "stop" raises ALL STOP, "report" only reports it.
-    #[default(OnFailureKey::Stop)]
-    pub on_failure: OnFailureKey,
+    #[default(OnFailure::Stop)]
+    pub on_failure: OnFailure,
     /// How many hosts may deploy at once: a number, or a share such as "25%".
     ///
     /// Not set: all hosts at once.
@@ -101,7 +101,7 @@ pub enum FormatKey {
 /// `on_failure` of `[agent]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum OnFailureKey {
+pub enum OnFailure {
     Stop,
     Report,
 }

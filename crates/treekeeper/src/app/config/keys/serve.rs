@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_core::notification::{Event, Until};
-use treekeeper_core::reconciler::Schedule;
+use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
 use super::auth::SecretPlace;
 use crate::app::duration::seconds;
@@ -31,11 +31,9 @@ pub struct ServeKeys {
     #[default = "10s"]
     pub session_timeout: String,
     /// "auto" deploys each new commit, "manual" plans it and waits for a sync.
-    #[default(SyncKey::Auto)]
-    pub sync: SyncKey,
+    pub sync: Syncing,
     /// What is done about changes that others make: "off", "report", or "heal", which reverts them.
-    #[default(DriftKey::Report)]
-    pub drift: DriftKey,
+    pub drift: Drift,
     /// The file that says whose requests are answered; `treekeeper token new` makes its lines.
     ///
     /// Not set: this machine may read, and nobody may do more.
@@ -74,27 +72,10 @@ pub struct ServeTlsKeys {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MetricsKey {
-    /// For whoever has a token.
+    /// Whoever has a token.
     Token,
-    /// For everybody.
+    /// Everybody.
     Open,
-}
-
-/// `sync` of `[serve]`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum SyncKey {
-    Auto,
-    Manual,
-}
-
-/// `drift` of `[serve]`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum DriftKey {
-    Off,
-    Report,
-    Heal,
 }
 
 /// Webhooks of the git server, which make a push live at once.

@@ -20,8 +20,8 @@ mod fold;
 mod foreground;
 mod global;
 mod help;
-#[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod init;
+#[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod interrupt;
 mod intervene;
 mod letters;

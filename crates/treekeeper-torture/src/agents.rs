@@ -259,6 +259,10 @@ impl Cluster {
             owner(cluster).is_some_and(|now| Some(now) != before)
         });
         self.hosts[0].go();
+        // The next habit takes the signal back.
+        self.expect("the command to end", |cluster| {
+            cluster.has_deployed(&cluster.hosts[0])
+        });
     }
 
     /// Starts an agent of the same name on another machine, which has to refuse as long as the first one lives.

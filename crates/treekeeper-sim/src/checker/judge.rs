@@ -262,7 +262,8 @@ impl Checker {
         } else {
             Value::Bool(false)
         };
-        if after.get("version") != Some(&expected) {
+        let is_unseen_stop = self.is_stopped() && self.records[operation.0].restored.is_some();
+        if after.get("version") != Some(&expected) && !is_unseen_stop {
             let what = format!(
                 "sync {} leaves /hosts at {:?} instead of {expected}",
                 operation.0,

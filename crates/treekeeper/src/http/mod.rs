@@ -118,6 +118,8 @@ impl Client {
             .redirect(redirect::Policy::none())
             // It is divided among the addresses of a name, so that a silent one leaves time for the next.
             .connect_timeout(self.deadline / 3)
+            // A server may close the connection after a redirect without saying so.
+            .pool_max_idle_per_host(0)
             .no_proxy();
         let mut needs_tls = address.is_encrypted();
         if let Some((name, url)) = proxy_for(address) {

@@ -6,7 +6,7 @@ use crate::model::cluster::HostsNode;
 use crate::model::{DataVersion, Properties, ZnodePath, decode};
 use crate::operation::OpFault;
 
-/// Who owns a host's node after it was claimed.
+/// The result of claiming a host's node.
 #[derive(Debug)]
 pub enum Claim {
     /// This session.

@@ -1,4 +1,4 @@
-//! What the daemons of one cluster share through ZooKeeper: the election, the requests for the leader, and its heals.
+//! State that a cluster's daemons share through ZooKeeper: leader election, queued requests and the heal history.
 
 use jiff::Timestamp;
 
@@ -13,7 +13,7 @@ use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
 /// One daemon among the others.
 #[derive(Debug, Default)]
 pub struct Replica {
-    /// What was healed; a new leader first reads what the previous one has left.
+    /// The heal history. A new leader loads it from ZooKeeper before using it.
     pub heals: Option<Heals>,
     /// The session that last took part in the election.
     candidate: Option<i64>,
@@ -23,7 +23,7 @@ pub struct Replica {
 #[derive(Clone, Debug)]
 pub struct Elected {
     pub role: Role,
-    /// Who leads, safe to print.
+    /// The leader's name, safe to print.
     pub leader: Option<String>,
     /// When the leader's candidate was created, in milliseconds since 1970 by the server's clock.
     since_ms: i64,

@@ -24,7 +24,7 @@ pub struct Deploy {
     pub until: Micros,
 }
 
-/// What a host's settings promise.
+/// The concurrency limits configured for a host.
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
     pub role: Option<&'static str>,

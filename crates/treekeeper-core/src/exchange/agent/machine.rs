@@ -41,7 +41,7 @@ pub struct Rules {
 pub enum Note {
     Info(String),
     Warning(String),
-    /// What the agent does now, in a few words.
+    /// A short description of the agent's current activity.
     Status(String),
     /// The host is registered.
     Ready,

@@ -22,7 +22,7 @@ use crate::operation::Scope;
 /// Names in one message.
 const NAMED_MAX: usize = 5;
 
-/// What a host holds while it deploys. All hosts take it in this order, so that none waits for another in a circle.
+/// The locks and slots held during a deploy. All hosts acquire them in this order, which prevents deadlock.
 #[derive(Default)]
 pub(super) struct Turn {
     /// The rollout whose canaries it still waits for.
@@ -37,7 +37,7 @@ pub(super) struct Turn {
     renewed_at: Duration,
     /// Whether the hosts of its role have to wait until this one has deployed something.
     pub keeps_role: bool,
-    /// What the host's node and the status file said before.
+    /// The contents of the host's node and the status file before this turn.
     pub before: (HostRecord, String),
 }
 

@@ -322,8 +322,9 @@ impl Operation {
 
     /// Adds to the receipt what was, or would be, overwritten without a backup.
     pub(super) fn report_unsaved(&mut self) {
-        let may_have_written =
-            self.attempt.progress.is_some() || matches!(self.receipt.outcome, super::Outcome::Unknown(_));
+        let may_have_written = self.attempt.progress.is_some()
+            || self.attempt.is_superseded
+            || matches!(self.receipt.outcome, super::Outcome::Unknown(_));
         let counts = self.receipt.outcome.is_success() || may_have_written;
         let backup = self.receipt.backup.take();
         self.receipt.backup = backup.filter(|backup| backup.number.is_some() || counts);

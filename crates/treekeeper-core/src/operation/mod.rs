@@ -254,6 +254,8 @@ struct Attempt {
     replans: usize,
     /// How many of how many batches have landed, once one transaction has and until the last has.
     progress: Option<(usize, usize)>,
+    /// Whether another sync has written since our batches, so that their progress is not known.
+    is_superseded: bool,
     /// What the changes come to that landed with commitments before the one at hand.
     landed: Counts,
     /// The digest of the plan that would undo the one at hand.

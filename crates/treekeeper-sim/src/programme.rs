@@ -5,8 +5,6 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use crate::random::Random;
-use crate::sabotage::Bug;
 use crate::{Counts, Options, Violation, run};
 
 /// The result of many seeds.
@@ -30,9 +28,6 @@ pub fn play(seeds: Range<u64>, options: &Options, is_all: bool) -> Programme {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= end.load(Ordering::Relaxed) {
                 return;
-            }
-            if options.bug.is_some_and(|bug| !can_show(bug, seed)) {
-                continue;
             }
             let played = run(seed, options);
             if played.is_err() && !is_all {
@@ -60,10 +55,4 @@ pub fn play(seeds: Range<u64>, options: &Options, is_all: bool) -> Programme {
         whole.violations.truncate(1);
     }
     whole
-}
-
-/// Returns whether anything happens in the run of this seed that the bug needs; if not, it need not be played.
-fn can_show(bug: Bug, seed: u64) -> bool {
-    let random = Random::new(seed);
-    bug != Bug::OldLockKept || (random.are_servers_restored() && random.are_daemons_there())
 }

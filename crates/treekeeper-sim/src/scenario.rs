@@ -262,9 +262,18 @@ async fn rest(scene: &Rc<Scene>) {
     actors::resume(scene).await;
     actors::unpin(scene).await;
     actors::unprotect(scene).await;
-    let tip = scene.repository.tip();
-    let fixed = world.draw(|random| generate::next(random, &tip));
-    let tip = scene.repository.push(fixed);
+    let push = || {
+        let tip = scene.repository.tip();
+        scene
+            .repository
+            .push(world.draw(|random| generate::next(random, &tip)))
+    };
+    if world.draw(|random| random.are_servers_restored()) {
+        push();
+        scene.hook();
+        actors::restore_a_held_lock(scene).await;
+    }
+    let tip = push();
     world.sleep(400 * DAEMON_SECOND).await;
     world.with_checker(|checker| checker.judge_rest(&tip.revision));
 }

@@ -31,7 +31,7 @@ pub use fighter::fighter;
 pub use host::host;
 pub use legacy::{kazoo, zktools};
 pub use operator::{operator, resume, unpin};
-pub use restorer::restorer;
+pub use restorer::{restore_a_held_lock, restorer};
 pub use treekeeper::{Ask, clean, treekeeper};
 
 use crate::checker::{DataRules, Who};

@@ -7,6 +7,9 @@ use memkeeper::database::Restored;
 use super::Scene;
 use crate::time::{MILLISECOND, SECOND};
 
+/// How often the lock is checked before the daemon is assumed not to sync.
+const LOCK_CHECKS_MAX: usize = 500;
+
 /// Takes backups and restores them until the scene is calm.
 ///
 /// A backup may be a moment old, so that operations outlive what it takes away, and it may be restored twice.
@@ -35,5 +38,25 @@ pub async fn restorer(scene: Rc<Scene>) {
         world
             .restore(&past, restored, world.between(20 * MILLISECOND, 3 * SECOND))
             .await;
+    }
+}
+
+/// Restores a backup that was taken while a daemon held the cluster lock, after the daemon has released it.
+///
+/// The outage is shorter than a session, so the lock comes back under a session that is still alive.
+pub async fn restore_a_held_lock(scene: &Rc<Scene>) {
+    let world = &scene.world;
+    let mut past = None;
+    for _ in 0..LOCK_CHECKS_MAX {
+        world.sleep(2 * MILLISECOND).await;
+        match (world.with_checker(|checker| checker.is_locked()), &past) {
+            (true, None) => past = Some(world.back_up()),
+            (false, Some(past)) => {
+                world.count("restored: a lock that was released");
+                world.sleep(100 * MILLISECOND).await;
+                return world.restore(past, Restored::Ensemble, 20 * MILLISECOND).await;
+            }
+            _ => {}
+        }
     }
 }

@@ -68,6 +68,8 @@ pub struct Published {
     pub target: Option<String>,
     /// Why that is not deployed.
     pub reasons: Vec<String>,
+    /// Whether its last sync could not take the cluster lock.
+    pub is_locked_out: bool,
     /// The moment up to which it has accounted for every write, if it looks for drift.
     pub drift_at: Option<Moment>,
 }
@@ -297,7 +299,7 @@ impl Checker {
             let Some(published) = published.clone() else {
                 return self.blame("S1", format!("daemon {number} has published nothing"));
             };
-            let is_held = is_alone && published.reasons.iter().any(|reason| reason.contains("the lock"));
+            let is_held = is_alone && published.is_locked_out;
             let is_right = match published.state {
                 "in-sync" | "converging" | "drifted" | "standby" => is_deployed,
                 // Nobody else is there to hold the lock.

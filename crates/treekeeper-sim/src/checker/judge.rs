@@ -8,7 +8,6 @@ use super::daemon::LEADERS;
 use super::mirror::{Content, path_of};
 use super::{Checker, Granted, HISTORY, HOSTS, Operation, QUEUES, ROLLOUT, ROOTS, STATE, is_candidate};
 use crate::commit::{is_within, root_of};
-use crate::repository::Ancestry;
 use crate::time::{SECOND, TICK};
 
 /// What a transaction of a sync says about itself, in the state that it writes.
@@ -296,38 +295,6 @@ impl Checker {
             );
             self.blame("convergence", what);
         }
-    }
-
-    /// I6: the version never goes against history without a grant.
-    ///
-    /// The base is what a treekeeper last deployed; if none did, what `/hosts` names.
-    fn judge_order(&mut self, operation: Operation, said: &Said) {
-        let is_granted_to = self.is_granted_to(&said.revision);
-        let version = self.mirror.property(HOSTS, "version").and_then(Value::as_str);
-        let named = version.or(self.named.as_deref());
-        let Some(deployed) = self.deployed.as_deref().or(named) else {
-            return;
-        };
-        if self.repository.get(deployed).is_none() {
-            return;
-        }
-        let is_granted =
-            self.records[operation.0].permit.any_history || (self.granted.any_history && is_granted_to);
-        let ancestry = self.repository.ancestry(&said.revision, deployed);
-        if matches!(ancestry, Ancestry::Ancestor | Ancestry::Diverged) && !is_granted {
-            let what = format!(
-                "sync {} moves from {deployed} to {} ({ancestry:?})",
-                operation.0, said.revision
-            );
-            self.blame("I6", what);
-        }
-    }
-
-    /// Returns whether the grants of an interrupted sync cover a commit: the same one, or one with the same
-    /// tree, since under `bump = tree` either may be named.
-    pub(super) fn is_granted_to(&mut self, revision: &str) -> bool {
-        let granted = self.granted.revision.clone();
-        granted == revision || self.have_one_tree(&granted, revision)
     }
 
     /// I8, I7: a change is what the commit calls for, and the node differed.

@@ -10,6 +10,7 @@ mod judge;
 mod losses;
 mod mirror;
 mod operator;
+mod order;
 mod past;
 mod record;
 mod remembered;

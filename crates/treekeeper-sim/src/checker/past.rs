@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::mirror::{Mirror, Moment};
 use super::record::{Record, Undone};
-use super::{Checker, Granted};
+use super::{Checker, Granted, QUEUES};
 
 /// What the checker knew when a backup was taken.
 #[derive(Debug)]
@@ -34,6 +34,12 @@ impl Checker {
             is_ours: self.is_ours,
             observed: self.observed,
         }
+    }
+
+    /// Returns whether anybody holds the cluster lock.
+    pub fn is_locked(&self) -> bool {
+        let has_candidates = |queue: &&str| self.mirror.below(queue.trim_end_matches('/')).next().is_some();
+        QUEUES.iter().any(has_candidates)
     }
 
     /// Goes back, as the servers do now.

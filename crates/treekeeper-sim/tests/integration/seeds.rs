@@ -8,7 +8,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 48] = [
+const FLOORS: [(&str, u64); 49] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -43,6 +43,7 @@ const FLOORS: [(&str, u64); 48] = [
     ("pushed: rewritten", 50),
     ("restored: a single server", 200),
     ("restored: an ensemble", 200),
+    ("restored: a lock that was released", 20),
     ("refused by a server that is behind", 500),
     ("agent: killed in a deploy", 100),
     ("agent: rebooted", 100),
@@ -92,4 +93,10 @@ fn a_seed_is_always_the_same_run() {
         let again = treekeeper_sim::run(seed, &options).map_err(|violation| violation.to_string());
         assert_eq!(once, again, "seed {seed}");
     }
+}
+
+#[test]
+fn a_superseded_sync_reports_what_it_overwrote_without_a_backup() {
+    let played = treekeeper_sim::run(78_094, &Options::default());
+    assert_eq!(played.err().map(|violation| violation.to_string()), None);
 }

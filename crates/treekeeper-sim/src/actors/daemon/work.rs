@@ -1,5 +1,6 @@
 //! Performs what the reconciler asks for, on one session after another, and publishes what it showed.
 
+use treekeeper_core::code::Code;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::operation::{Depth, Mode, Receipt};
 use treekeeper_core::plan::Counts;
@@ -156,6 +157,11 @@ impl Daemon<'_> {
             commit: report.commit,
             target: report.target,
             reasons: report.blockers,
+            is_locked_out: self
+                .known
+                .look
+                .as_ref()
+                .is_some_and(|look| look.codes.contains(&Code::LOCK_HELD)),
             drift_at: report.observed.drift.and_then(|at| at.parse().ok()),
         };
         let (world, id) = (&self.scene.world, self.id);

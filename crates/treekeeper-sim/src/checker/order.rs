@@ -1,0 +1,44 @@
+//! Checks that the cluster version follows the history of the repository.
+
+use serde_json::Value;
+
+use super::judge::Said;
+use super::{Checker, HOSTS, Operation};
+use crate::repository::Ancestry;
+
+impl Checker {
+    /// I6: the version never goes against history without a grant.
+    ///
+    /// The base is what a treekeeper last deployed; if none did, what `/hosts` names.
+    pub(super) fn judge_order(&mut self, operation: Operation, said: &Said) {
+        let is_granted_to = self.is_granted_to(&said.revision);
+        let version = self.mirror.property(HOSTS, "version").and_then(Value::as_str);
+        let named = version.or(self.named.as_deref());
+        let Some(deployed) = self.deployed.as_deref().or(named) else {
+            return;
+        };
+        if self.repository.get(deployed).is_none() {
+            return;
+        }
+        let record = &self.records[operation.0];
+        // After a restore, another sync can bring back the data versions that the operation expects.
+        let is_granted = record.permit.any_history
+            || record.restored.is_some()
+            || (self.granted.any_history && is_granted_to);
+        let ancestry = self.repository.ancestry(&said.revision, deployed);
+        if matches!(ancestry, Ancestry::Ancestor | Ancestry::Diverged) && !is_granted {
+            let what = format!(
+                "sync {} moves from {deployed} to {} ({ancestry:?})",
+                operation.0, said.revision
+            );
+            self.blame("I6", what);
+        }
+    }
+
+    /// Returns whether the grants of an interrupted sync cover a commit: the same one, or one with the same
+    /// tree, since under `bump = tree` either may be named.
+    pub(super) fn is_granted_to(&mut self, revision: &str) -> bool {
+        let granted = self.granted.revision.clone();
+        granted == revision || self.have_one_tree(&granted, revision)
+    }
+}

@@ -54,6 +54,7 @@ pub async fn restore_a_held_lock(scene: &Rc<Scene>) {
             (false, Some(past)) => {
                 world.count("restored: a lock that was released");
                 world.sleep(100 * MILLISECOND).await;
+                world.count("faults");
                 return world.restore(past, Restored::Ensemble, 20 * MILLISECOND).await;
             }
             _ => {}

@@ -102,10 +102,10 @@
     if (message.over) {
       isOver = true;
       stop?.abort();
-      say("Your login has ended. ");
+      say("Your session has expired. ");
       const link = document.createElement("a");
-      link.href = `${BASE}login`;
-      link.textContent = "Log in";
+      link.href = location.href;
+      link.textContent = "Sign in";
       news.append(link);
     } else if (message.lost) {
       say("The server does not answer: this is what was read last. Trying again.");

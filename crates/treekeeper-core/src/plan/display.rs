@@ -331,8 +331,9 @@ impl<S: Sheet> Display<'_, S> {
                 let properties = decode(data).into_properties();
                 let view = view.among(&[properties.entries()]);
                 for (key, value) in properties.iter() {
-                    let text = view.property(key, value);
-                    self.line(Colour::Green, &format!("    + {text}"))?;
+                    view.whole(Sign::Added, key, value)
+                        .iter()
+                        .try_for_each(|line| self.property_line(line))?;
                 }
                 Ok(())
             }
@@ -356,18 +357,12 @@ impl<S: Sheet> Display<'_, S> {
     }
 
     fn property_change(&mut self, change: &PropertyChange, view: PropertyView<'_>) -> fmt::Result {
-        match change {
-            PropertyChange::Add(key, value) => {
-                self.property_line(&PropertyLine::Added(view.property(key, value)))
-            }
-            PropertyChange::Remove(key, value) => {
-                self.property_line(&PropertyLine::Removed(view.property(key, value)))
-            }
-            PropertyChange::Change(key, old, new) => {
-                let mut lines = view.change(key, old, new).into_iter();
-                lines.try_for_each(|line| self.property_line(&line))
-            }
-        }
+        let lines = match change {
+            PropertyChange::Add(key, value) => view.whole(Sign::Added, key, value),
+            PropertyChange::Remove(key, value) => view.whole(Sign::Removed, key, value),
+            PropertyChange::Change(key, old, new) => view.change(key, old, new),
+        };
+        lines.iter().try_for_each(|line| self.property_line(line))
     }
 
     fn property_line(&mut self, line: &PropertyLine) -> fmt::Result {

@@ -56,7 +56,8 @@ pub struct LineDiff {
 
 /// A text whose secrets are masked, line by line, and apart from them what its lines end with.
 pub struct MaskedText {
-    lines: Vec<(usize, String)>,
+    /// Each with its number, from 1.
+    pub lines: Vec<(usize, String)>,
     /// What was masked.
     pub secrets: Vec<String>,
     /// How its lines end, in words; `None` if it is a single line.

@@ -34,6 +34,7 @@ mod spared;
 mod spelling;
 #[cfg(test)]
 mod tests;
+pub mod text_view;
 mod tree_digest;
 mod unnamed;
 

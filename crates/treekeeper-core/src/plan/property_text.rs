@@ -18,14 +18,19 @@ use super::digest::hexadecimal;
 use super::line_diff::Sign;
 use super::secrets::{Secrets, link};
 use super::spelling::{escaped, value_text};
+use super::text_view::{is_raw, numbered_lines, shown_text};
 use crate::model::secret::MASK;
 use crate::model::{Text, Value, is_redacted, json_value};
 
 /// Lines that are shown of one property's change.
 const LINES_MAX: usize = 60;
+/// Lines that are shown of a text that is added or removed as a whole.
+const WHOLE_LINES_MAX: usize = 20;
+/// What data that are not a JSON object are called.
+const RAW_LABEL: &str = "text";
 /// Lines of one kind in a row of which the rest is left out only if the others are cut as much.
 const RUN_MIN: usize = 5;
-/// Two texts that are no longer than this are shown beside each other, whatever is in them.
+/// Two lists or JSON texts that are no longer than this are shown beside each other.
 const PAIR_MAX: usize = 120;
 
 /// How values are written.
@@ -81,10 +86,40 @@ impl PropertyView<'_> {
         )
     }
 
+    /// Returns a property that is added or removed, as `sign` says: a text as its lines, anything else as `key = value`.
+    pub fn whole(&self, sign: Sign, key: &Text, value: &Value) -> Vec<PropertyLine> {
+        let head = if sign == Sign::Removed {
+            PropertyLine::Removed
+        } else {
+            PropertyLine::Added
+        };
+        let Some(text) = numbered_lines(key, value, self.secrets.without_hashes()) else {
+            return vec![head(self.property(key, value))];
+        };
+        let last = text.last().map_or(0, |(number, _)| *number);
+        let (width, plural) = (last.to_string().len(), if last == 1 { "" } else { "s" });
+        let mut lines = vec![head(format!("{}: {last} line{plural}", label_of(key, value)))];
+        let shown = self.width.map_or(text.len(), |_| WHOLE_LINES_MAX);
+        lines.extend(text.iter().take(shown).map(|(number, line)| {
+            let line = format!("{number:>width$}  {}", excerpt::cut(escaped(line), self.width));
+            PropertyLine::OfText(sign, line.trim_end().to_owned())
+        }));
+        lines.extend((text.len() > shown).then(|| PropertyLine::LeftOut(text.len() - shown)));
+        lines
+    }
+
     /// Returns what became of a property that has two different values.
     pub fn change(&self, key: &Text, old: &Value, new: &Value) -> Vec<PropertyLine> {
         let mut lines = Vec::new();
-        self.compare(&escaped(&key.to_str_lossy()), key, (old, new), &mut lines);
+        let is_shown = |value| is_raw(key, value) && shown_text(key, value, self.secrets).is_some();
+        match (text_of(old), text_of(new)) {
+            (Some(before), Some(after))
+                if is_shown(old) && is_shown(new) && structure(old).and(structure(new)).is_none() =>
+            {
+                self.compare_texts(RAW_LABEL, before, after, &mut lines);
+            }
+            _ => self.compare(&escaped(&key.to_str_lossy()), key, (old, new), &mut lines),
+        }
         match self.width {
             Some(_) if lines.len() > LINES_MAX => shortened(lines),
             _ => lines,
@@ -103,7 +138,7 @@ impl PropertyView<'_> {
             }
             if let (Some(old), Some(new)) = (text_of(old), text_of(new))
                 && old != new
-                && is_long_text(old, new)
+                && has_lines(old, new)
             {
                 return self.compare_texts(label, old, new, lines);
             }
@@ -330,6 +365,13 @@ fn shortened(lines: Vec<PropertyLine>) -> Vec<PropertyLine> {
     shown
 }
 
+fn label_of(key: &Text, value: &Value) -> String {
+    match is_raw(key, value) {
+        true => RAW_LABEL.to_owned(),
+        false => escaped(&key.to_str_lossy()),
+    }
+}
+
 /// Returns what precedes a property's value: `key = `, or `name -> ` of a link.
 fn start(label: &str, key: &Text, value: &Value) -> String {
     match (link(key), value) {
@@ -387,6 +429,6 @@ fn same_json(old: &Value, new: &Value) -> Option<&'static str> {
 }
 
 /// Returns whether two texts are compared line by line.
-fn is_long_text(old: &str, new: &str) -> bool {
-    old.len().max(new.len()) > PAIR_MAX && [old, new].iter().any(|text| text.contains(['\n', '\r']))
+fn has_lines(old: &str, new: &str) -> bool {
+    [old, new].iter().any(|text| text.contains(['\n', '\r']))
 }

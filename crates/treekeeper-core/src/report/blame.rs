@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{OwnershipRule, Revision, RuleSource, Share, printable};
+use crate::plan::text_view::NumberedLine;
 
 /// What was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -101,6 +102,9 @@ pub struct PropertyReport {
     /// How the live property compares, and the same of it, if it is there.
     #[serde(skip)]
     pub live: (LiveWord, Option<String>),
+    /// The lines of the files and of the live znode, secrets masked, if the property is a text.
+    #[serde(skip)]
+    pub lines: [Option<Vec<NumberedLine>>; 2],
 }
 
 /// Where a znode or one of its properties is written, and what became of it.

@@ -66,6 +66,9 @@ pub struct Ending {
     /// The snapshot that was planned over, if it was not the live tree.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<SnapshotReport>,
+    /// The working tree that was planned instead of a commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
     /// A transaction that the tree of a plan includes, if a daemon has planned it; it may include later ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zxid: Option<i64>,
@@ -112,6 +115,7 @@ impl Ending {
                 _ => None,
             },
             snapshot: None,
+            directory: None,
             zxid: match receipt.outcome {
                 Outcome::Applied => None,
                 _ => receipt.zxid.map(|zxid| zxid.0),

@@ -104,16 +104,15 @@ fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &m
 
 /// Writes which commit was planned, against what, and the result of the server check if there was one.
 fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
-    let Some(revision) = &receipt.revision else {
-        return;
+    let subject = match (view.directory, &receipt.revision) {
+        (Some(directory), _) => format!("The files in {}", code(&crate::model::printable(directory))),
+        (None, Some(revision)) => format!("Commit {}", code(&format!("{revision:.12}"))),
+        (None, None) => return,
     };
     let against = view
         .snapshot
         .map_or_else(|| "the live tree".to_owned(), SnapshotReport::reported);
-    out.push_str(&format!(
-        "\nCommit {}, against {against}.\n",
-        code(&format!("{revision:.12}"))
-    ));
+    out.push_str(&format!("\n{subject}, against {against}.\n"));
     let Some(server_check) = &receipt.server_check else {
         return;
     };

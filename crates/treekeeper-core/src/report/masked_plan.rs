@@ -156,6 +156,7 @@ impl MaskedPlan {
             value_width: DisplayOptions::default().value_width,
             is_drift: self.kind == PlanKind::Drift,
             snapshot: None,
+            directory: None,
             command: Command::Plan,
             items_max,
         }

@@ -26,6 +26,8 @@ pub struct PlanView<'a> {
     pub is_drift: bool,
     /// The snapshot that was planned over, if it was not the live tree.
     pub snapshot: Option<&'a SnapshotReport>,
+    /// The working tree that was planned instead of a commit.
+    pub directory: Option<&'a str>,
     /// The command whose wording the next steps use.
     pub command: Command,
     /// How many items of each list are in the JSON; `None` for all.
@@ -107,6 +109,7 @@ fn options(secrets: Secrets<'_>) -> DisplayOptions<'_> {
 pub fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) -> fmt::Result {
     let ending = Ending {
         snapshot: view.snapshot.cloned(),
+        directory: view.directory.map(str::to_owned),
         ..Ending::of(receipt, view.secret_names)
     };
     // Going through a value sorts the keys.

@@ -82,7 +82,7 @@ fn lifting(lift: &Lift, command: Command) -> String {
             "start their agents, or ask for fewer in [hosts] (`list`, `min`); `{typed} --force` continues without them"
         ),
         (Lift::Canaries, _) => format!(
-            "start the agent of one, or name others as `canary` in [hosts]; `{typed} --force` deploys on all hosts at once"
+            "start the agent of one, or name others as `canary` in [hosts]; `{typed} --force` syncs anyway, but hosts still wait for a known canary until it is back or drained"
         ),
         (Lift::History, _) => format!("if the history was changed on purpose: `{typed} --allow-rewind`"),
         (Lift::Takeover, _) => format!("if this one is to take over: `{typed} --adopt`"),
@@ -335,7 +335,9 @@ fn fixing(fix: &Fix) -> &'static str {
              next sync creates it again"
         }
         Fix::ProtectedGlob => "if it was damaged by hand, correct the glob there",
-        Fix::Repository => "give --url GIT_URL, or set `url` in [git] of treekeeper.toml",
+        Fix::Repository => {
+            "pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither"
+        }
         Fix::Commit => "name one: `treekeeper blame PATH --revision REV`",
         Fix::TreeDirectory => {
             "name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case"

@@ -300,12 +300,43 @@ impl StatusReport {
         });
         let rollout = self.rollout.iter();
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
-        lines.extend(cluster.hosts.iter().map(|host| host_line(host, cluster)));
-        let missing = self.missing.iter();
-        lines.extend(missing.map(|host| format!("host      {}  {}", host.name, host.absence)));
+        lines.extend(self.host_lines());
         let denied = self.denied.iter().map(|path| plain(path));
         lines.extend(denied.map(|path| format!("denied    {path} may not be read")));
         lines.join("\n") + "\n"
+    }
+
+    /// Returns a line for each host; of many, for the first that need attention, and a summary.
+    fn host_lines(&self) -> Vec<String> {
+        const HOSTS_MAX: usize = 10;
+        let cluster = &self.cluster;
+        let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
+        let missing = self.missing.iter();
+        let missing = missing.map(|host| format!("host      {}  {}", host.name, host.absence));
+        let all = hosts.len() + self.missing.len();
+        if all <= HOSTS_MAX {
+            return hosts
+                .iter()
+                .map(|host| host_line(host, cluster))
+                .chain(missing)
+                .collect();
+        }
+        hosts.retain(|host| host.error_cut().is_some() || is_behind(host, cluster));
+        let (failed, behind): (Vec<&Host>, Vec<&Host>) =
+            hosts.iter().partition(|host| host.error_cut().is_some());
+        let summary = format!(
+            "hosts     {all} in all: {} failed, {} behind, {} missing; `treekeeper hosts` lists them",
+            failed.len(),
+            behind.len(),
+            self.missing.len()
+        );
+        let line = |host: &&Host| host_line(host, cluster);
+        let troubled = failed
+            .iter()
+            .map(line)
+            .chain(missing)
+            .chain(behind.iter().map(line));
+        troubled.take(HOSTS_MAX).chain([summary]).collect()
     }
 }
 

@@ -16,6 +16,7 @@ use treekeeper_core::model::{
 };
 use treekeeper_core::operation::{KnownCommits, Timestamp};
 use treekeeper_core::plan::display::property_text;
+use treekeeper_core::plan::text_view::numbered_lines;
 use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
@@ -84,7 +85,10 @@ pub fn blame(
         deployed: deployed(&looked.cluster, &looked.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
         owner: owner.filter(OwnerReport::has_data),
-        besides: both.besides(&found, &place(&origin)),
+        besides: both.besides(
+            |key| found.properties.iter().any(|it| it.key == *key),
+            &place(&origin),
+        ),
         properties: match property {
             None => both.written(&found),
             Some(_) => Vec::new(),
@@ -187,6 +191,15 @@ fn of_mount(
     let path = &looked.path;
     let (file, line, blamed) = place_in_mount(path, desired, mount, (rules, revision), repository)?;
     let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
+    let live = looked
+        .live
+        .as_ref()
+        .map(|live| decode(&live.data).into_properties());
+    let place = PlaceReport {
+        file,
+        line,
+        layer: LayerWord::Base,
+    };
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&looked.cluster, &looked.history, repository, &blamed)?,
         live: match &looked.live {
@@ -201,17 +214,13 @@ fn of_mount(
             .map(OwnerReport::of)
             .filter(OwnerReport::has_data),
         properties: Vec::new(),
-        besides: Vec::new(),
+        besides: Both::new(path, desired, live, &rules.secret_names).besides(|_| false, &place),
         path: path.as_str().to_owned(),
         key: None,
         commit: revision.as_str().to_owned(),
         revision: revision.as_str().to_owned(),
         defined: true,
-        place: PlaceReport {
-            file,
-            line,
-            layer: LayerWord::Base,
-        },
+        place,
         others: Vec::new(),
         last_change: change_report(&blamed),
         property_text: None,
@@ -310,6 +319,14 @@ impl<'a> Both<'a> {
             place,
             text: text(&self.desired).unwrap_or_default(),
             live: (self.compared(Some(key)), text(&self.live)),
+            lines: [&self.desired, &self.live].map(|properties| {
+                // Other properties can make one of them secret; raw data have no others.
+                match properties.as_ref()?.entries() {
+                    [] => Some(Vec::new()),
+                    [(own, value)] if own == key => numbered_lines(key, value, self.secrets.at(self.path)),
+                    _ => None,
+                }
+            }),
         }
     }
 
@@ -321,8 +338,7 @@ impl<'a> Both<'a> {
     }
 
     /// Returns the properties without a line of their own.
-    fn besides(&self, found: &NodeOrigins, place: &PlaceReport) -> Vec<PropertyReport> {
-        let has_line = |key: &Text| found.properties.iter().any(|property| property.key == *key);
+    fn besides(&self, has_line: impl Fn(&Text) -> bool, place: &PlaceReport) -> Vec<PropertyReport> {
         let both = self.desired.iter().chain(&self.live);
         let keys: BTreeSet<&Text> = both.flat_map(Properties::iter).map(|(key, _)| key).collect();
         let without = keys.into_iter().filter(|key| !has_line(key));

@@ -5,11 +5,12 @@ use treekeeper_core::model::backup::is_backup;
 use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::Neighbors;
-use treekeeper_core::model::{LiveNode, Tree, ZnodePath, decode, printable};
+use treekeeper_core::model::{LiveNode, NodeData, Tree, ZnodePath, decode, printable};
 use treekeeper_core::model::{Ownership, Revision};
 use treekeeper_core::operation::{Depth, Scope};
 use treekeeper_core::plan::display::property_text;
 use treekeeper_core::plan::json::write_data;
+use treekeeper_core::plan::text_view::{NumberedLine, numbered_lines};
 use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
 
@@ -31,6 +32,8 @@ pub struct SeenZnode {
     pub properties: String,
     /// The same as lines, each as a plan shows it; empty if they are too long.
     pub lines: Vec<(String, String)>,
+    /// Its data as lines, if they are text and not a JSON object.
+    pub text: Option<Vec<NumberedLine>>,
     /// Whether the deployed files decide about it, or earlier ones did.
     pub is_managed: bool,
     /// Whether it is never deleted.
@@ -88,6 +91,7 @@ pub async fn znode(
         report,
         properties,
         lines,
+        text: text_lines(shown, secrets.at(path)),
         ownership: cluster
             .deployed()
             .as_ref()
@@ -189,6 +193,14 @@ fn secrets_in<'a>(tree: &LiveTree, path: &ZnodePath, names: &'a [String]) -> Sec
         tree.find(other).map(|id| &tree.content(id).data[..])
     });
     Secrets::Masked(names).beside(Some(&neighbors))
+}
+
+fn text_lines(data: &[u8], secrets: Secrets<'_>) -> Option<Vec<NumberedLine>> {
+    let raw = Some(decode(data))
+        .filter(|data| matches!(data, NodeData::Raw(_)))?
+        .into_properties();
+    let (key, value) = raw.entries().first()?;
+    numbered_lines(key, value, secrets)
 }
 
 /// Returns the properties of a znode with their keys, as a plan shows them.

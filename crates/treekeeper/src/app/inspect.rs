@@ -116,6 +116,14 @@ impl Subtree {
     }
 }
 
+/// Returns the names of a znode's children, sorted.
+///
+/// # Errors
+/// No such znode, NoAuth, a lost session.
+pub async fn children(session: &Session, path: &ZnodePath) -> Result<Vec<String>, Problem> {
+    Ok(zk::child_names(session, path).await?)
+}
+
 /// Returns a znode's properties, or the value of one of them, following links.
 ///
 /// # Errors

@@ -26,6 +26,7 @@ pub mod format;
 pub mod history;
 mod hooks;
 pub mod hosts;
+pub mod init;
 pub mod inspect;
 pub mod intervene;
 pub mod lock;
@@ -56,6 +57,7 @@ pub mod syncer;
 mod text_file;
 pub mod tokens;
 pub mod validate;
+pub mod worktree;
 mod zkdeployment;
 pub mod znode_path;
 

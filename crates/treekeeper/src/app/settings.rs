@@ -170,7 +170,7 @@ impl Settings {
     /// No URL, or one that is not allowed; invalid durations.
     pub fn repository(&self) -> Result<Repository, Problem> {
         let Some(url) = &self.config.git.url else {
-            return Err(Problem::usage("which repository?")
+            return Err(Problem::usage("no repository is configured")
                 .with_code(Code::CONFIGURATION)
                 .with_remedy(Fix::Repository));
         };
@@ -198,6 +198,21 @@ impl Settings {
             ..options.limits
         };
         Ok(Repository::new(options, self.read_limits()))
+    }
+
+    /// Reads the default branch of a local repository instead of the configured one, and `path` in it if that is given.
+    pub fn replace_repository(&mut self, local: &Path, mirror: PathBuf, path: Option<String>) {
+        let keys = &mut self.config.git;
+        (keys.url, keys.branch, keys.mirror) =
+            (Some(local.to_string_lossy().into_owned()), None, Some(mirror));
+        if let Some(path) = path {
+            keys.path = PathKey::One(path);
+        }
+    }
+
+    /// Returns the URL of the configured repository.
+    pub fn git_url(&self) -> Option<&str> {
+        self.config.git.url.as_deref()
     }
 
     /// Returns how much the tree files may hold before they are read.

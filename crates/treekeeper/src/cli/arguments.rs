@@ -8,7 +8,7 @@ use super::global::Global;
 /// The version, and what this program was built from; `-V` prints the version alone.
 pub const VERSION: &str = env!("TREEKEEPER_BUILD");
 
-/// GitOps for Apache ZooKeeper: keeps the tree of a cluster equal to tree files in git.
+/// GitOps for Apache ZooKeeper: keeps a cluster's znodes in sync with a git repository.
 #[derive(Debug, Parser)]
 #[command(
     name = "treekeeper",

@@ -10,6 +10,23 @@ use super::global::Global;
 /// What the help of each command ends with.
 const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url: treekeeper help options";
 
+/// The groups in which the program's help lists the commands.
+const GROUPS: [(&str, &str); 7] = [
+    ("Get started", "init demo doctor config explain"),
+    ("Deploy", "plan sync apply"),
+    (
+        "Inspect",
+        "status diff history hosts blame ls tree activity audit",
+    ),
+    ("Incidents", "stop pause resume rollback unpin restore lock"),
+    ("Run as a service", "serve agent monitor token"),
+    ("Files", "validate fmt capture export"),
+    (
+        "Low level",
+        "get set import ln resolve parse dev-server completions man",
+    ),
+];
+
 /// Parses the command line of this process.
 ///
 /// # Errors
@@ -25,10 +42,31 @@ pub fn read() -> Result<Arguments, clap::Error> {
 /// Returns the program as its help shows it.
 pub fn program() -> Command {
     let program = Arguments::command();
+    let (groups, header) = (groups(&program), *program.get_styles().get_header());
+    let program = program.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{header}Options:{header:#}\n{{options}}{{after-help}}"
+    ));
     noted(program.mut_args(|option| {
         let is_global = option.is_global_set();
         option.hide(is_global)
     }))
+}
+
+/// Returns the commands of this build by group, one line each.
+fn groups(program: &Command) -> String {
+    let (header, literal) = (
+        program.get_styles().get_header(),
+        program.get_styles().get_literal(),
+    );
+    let line = |name: &str| {
+        let about = program.find_subcommand(name)?.get_about()?;
+        Some(format!("  {literal}{name:<11}{literal:#}  {about}\n"))
+    };
+    let group = |(title, names): (&str, &str)| {
+        let lines: String = names.split(' ').filter_map(line).collect();
+        format!("{header}{title}:{header:#}\n{lines}\n")
+    };
+    GROUPS.map(group).concat()
 }
 
 /// Adds to the help of a command, and of those below it, where the other options are.
@@ -56,4 +94,23 @@ fn options(line: &[OsString]) -> Option<clap::Error> {
         .disable_version_flag(true);
     let asked = is_asked.then(|| Global::augment_args(page).try_get_matches_from(["treekeeper", "--help"]));
     asked?.err()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_in_one_group_on_a_short_line() {
+        let program = Arguments::command();
+        for command in program.get_subcommands() {
+            let names = GROUPS.iter().flat_map(|(_, names)| names.split(' '));
+            assert_eq!(
+                names.filter(|name| *name == command.get_name()).count(),
+                1,
+                "{command}"
+            );
+            assert!(command.get_about().unwrap().to_string().len() <= 65, "{command}");
+        }
+    }
 }

@@ -20,7 +20,6 @@ mod fold;
 mod foreground;
 mod global;
 mod help;
-mod init;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod interrupt;
 mod intervene;
@@ -34,6 +33,7 @@ mod original;
 mod plan_view;
 mod process_limits;
 mod progress_line;
+mod reaper;
 mod reply;
 mod runtime;
 mod say;
@@ -60,13 +60,15 @@ use commands::demo as demo_command;
 use commands::serve;
 use commands::{Command, activity, apply, audit, blame, capture, completions, config};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
-use commands::{ln, lock, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set};
+use commands::{
+    init, ln, lock, ls, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set,
+};
 use commands::{status, stop, sync, token, tree, unpin, validate};
 use global::Global;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {
-    if let Some(exit) = init::supervise() {
+    if let Some(exit) = reaper::supervise() {
         return exit;
     }
     let arguments = match help::read() {
@@ -121,7 +123,9 @@ fn refuse_misplaced_path(global: &Global, command: &Command) -> Result<(), Probl
     let is_znode = global.path.iter().any(|path| path.starts_with('/'));
     let hint = match command {
         Command::Import(_) if !global.path.is_empty() => "the znode to import below is `--at PATH`",
-        Command::Tree(_) | Command::Export(_) | Command::Get(_) | Command::Resolve(_) if is_znode => {
+        Command::Ls(_) | Command::Tree(_) | Command::Export(_) | Command::Get(_) | Command::Resolve(_)
+            if is_znode =>
+        {
             "give the znode's path alone, without `--path`"
         }
         _ => return Ok(()),
@@ -135,6 +139,8 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
     let Arguments { global, command } = arguments;
     refuse_misplaced_path(&global, &command)?;
     match command {
+        Command::Init(options) => init::run(&global, &options),
+        Command::Ls(options) => ls::run(&global, &options),
         Command::Sync(options) => sync::run(&global, &options),
         Command::Plan(options) => plan::run(&global, &options),
         Command::Apply(options) => apply::run(&global, &options),

@@ -3,6 +3,7 @@
 use std::io::IsTerminal;
 
 use clap::ValueEnum;
+use treekeeper_core::model::printable;
 use treekeeper_core::operation::Receipt;
 use treekeeper_core::plan::json::About;
 use treekeeper_core::plan::{Batch, DisplayOptions, Plan, Secrets};
@@ -38,6 +39,8 @@ pub struct View<'a> {
     pub is_drift: bool,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<&'a SnapshotReport>,
+    /// The working tree that was planned instead of a commit.
+    pub directory: Option<&'a str>,
     /// The command that next steps are worded for.
     pub command: Command,
 }
@@ -54,6 +57,7 @@ impl View<'_> {
             full: false,
             is_drift: false,
             against: None,
+            directory: None,
             command,
         }
     }
@@ -87,6 +91,16 @@ impl View<'_> {
         self.format == PlanFormatArg::Text
     }
 
+    /// Returns the line that names the commit or directory of a plan.
+    pub fn subject(&self, receipt: &Receipt) -> Option<String> {
+        match (self.directory, &receipt.revision) {
+            (Some(directory), _) => Some(format!("Plan for the files in {}:", printable(directory))),
+            (None, revision) => revision
+                .as_ref()
+                .map(|revision| format!("Plan for commit {revision:.12}:")),
+        }
+    }
+
     /// Prints what an operation planned; as JSON and Markdown, also how it ended and why.
     ///
     /// # Errors
@@ -98,6 +112,7 @@ impl View<'_> {
             value_width: DisplayOptions::default().value_width.filter(|_| !self.full),
             is_drift: self.is_drift,
             snapshot: self.against,
+            directory: self.directory,
             command: self.command,
             items_max: None,
         };

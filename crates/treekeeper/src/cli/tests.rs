@@ -13,7 +13,7 @@ use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Changes, Maybe, Node, WithProperties};
 use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, recovery, status};
 
-use super::commands::{dev_server, export, get, hosts, man, monitor, resolve, serve, tree};
+use super::commands::{dev_server, export, get, hosts, init, ls, man, monitor, resolve, serve, tree};
 use super::reply;
 use crate::app::config;
 
@@ -85,10 +85,12 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("fmt", Reply::<files::FormatReport>::json_schema),
         ("get", Reply::<Either<WithProperties<get::Asked>, Property>>::json_schema),
         ("host", Reply::<hosts::Done>::json_schema),
+        ("init", Reply::<init::InitReply>::json_schema),
         ("intervention", Reply::<Either<interventions::InterventionReport, Messages>>::json_schema),
         ("invalid", Reply::<reply::Invalid>::json_schema),
         ("lock-break", Reply::<lock::BreakReport>::json_schema),
         ("lock-show", Reply::<lock::LockReport>::json_schema),
+        ("ls", Reply::<ls::Listing>::json_schema),
         ("monitor", Reply::<monitor::MonitorReply>::json_schema),
         ("notification", Notification::json_schema),
         ("ready", Reply::<Maybe<Maybe<Nothing, serve::Ready>, dev_server::Ready>>::json_schema),

@@ -19,6 +19,7 @@ pub(super) async fn approve(approval: &Approval) -> Answer {
         value_width: None,
         is_drift: false,
         snapshot: None,
+        directory: None,
         command: Command::Plan,
         items_max: None,
     };

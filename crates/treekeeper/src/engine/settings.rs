@@ -158,8 +158,7 @@ impl SettingsFault {
     pub const CODE: Code = Code::CONFIGURATION;
 
     /// The next step.
-    pub const HINT: &str = "in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the \
-                            rest belongs into the configuration of the machine that syncs";
+    pub const HINT: &str = "the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)";
 
     fn new(message: &str, span: Option<Range<usize>>) -> SettingsFault {
         SettingsFault {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use treekeeper_core::operation::Event;
 
-use crate::progress::{Progress, Work};
+use crate::progress::{Amount, Progress, Work};
+use crate::zk::Session;
 
 /// Buffered updates; when the buffer is full, the operation waits for its reader.
 const WAITING_MAX: usize = 256;
@@ -67,6 +68,23 @@ impl Updates {
                 done = &mut work => return done,
                 () = tokio::time::sleep(WORKING_PAUSE) => self.working(),
             }
+        }
+    }
+
+    /// Awaits `reading`, and reports how many znodes it has read on `session`.
+    pub async fn while_reading<T>(&self, session: &Session, reading: impl Future<Output = T>) -> T {
+        let mirrored = async {
+            self.progress.begin("reading znodes", Amount::Unknown);
+            loop {
+                tokio::time::sleep(WORKING_PAUSE).await;
+                self.progress
+                    .advance(session.progress().now().1.saturating_sub(self.progress.now().1));
+                self.working();
+            }
+        };
+        tokio::select! {
+            done = reading => done,
+            never = mirrored => never,
         }
     }
 

@@ -39,6 +39,7 @@ mod server_path;
 mod text;
 mod url;
 mod version;
+mod worktree;
 
 pub use below::{Below, OfCommit, OfDirectory};
 pub use blame::Blamed;
@@ -59,3 +60,4 @@ pub use server_path::server_path;
 pub use text::escape;
 pub use url::GitUrl;
 pub use version::version;
+pub use worktree::{Snapshot, WorktreeError, has_remote, stage};

@@ -139,7 +139,17 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
         Admits::Readers | Admits::Form(_)
             if request.method().is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
-            Redirect::to("/login").into_response().into()
+            let asked = request
+                .uri()
+                .path_and_query()
+                .map(|asked| asked.as_str())
+                .filter(|asked| *asked != "/");
+            Redirect::to(&super::form::address(
+                "/login",
+                &[("next", asked.unwrap_or_default())],
+            ))
+            .into_response()
+            .into()
         }
         _ => refused.into(),
     })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
@@ -24,13 +24,20 @@ struct Login {
     frame: Frame,
     /// What is wrong with the token that was shown.
     wrong: &'static str,
+    /// The page that was asked for.
+    next: String,
     /// Whether a browser on another machine loses its cookie unless a proxy has TLS.
     needs_proxy: bool,
 }
 
 /// Returns the page that asks for a token.
-pub(super) async fn ask(State(site): State<Arc<Site>>) -> Response {
-    page(&site, StatusCode::OK, "")
+pub(super) async fn ask(State(site): State<Arc<Site>>, RawQuery(query): RawQuery) -> Response {
+    page(
+        &site,
+        StatusCode::OK,
+        "",
+        next(&form::fields(&query.unwrap_or_default())),
+    )
 }
 
 /// Begins a session if the form has the token of somebody.
@@ -55,11 +62,12 @@ pub(super) async fn begin(
         .is_none()
     {
         return match site.forgives(peer) {
-            true => page(&site, StatusCode::UNAUTHORIZED, "Nobody has this token."),
+            true => page(&site, StatusCode::UNAUTHORIZED, "Invalid token.", next(&fields)),
             false => page(
                 &site,
                 StatusCode::TOO_MANY_REQUESTS,
-                "Too many wrong tokens: wait a minute.",
+                "Too many failed attempts. Try again in a minute.",
+                next(&fields),
             ),
         };
     }
@@ -71,7 +79,20 @@ pub(super) async fn begin(
         &session,
         SESSION_MAX.as_secs(),
     );
-    ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response()
+    ([(header::SET_COOKIE, cookie)], Redirect::to(next(&fields))).into_response()
+}
+
+/// Returns the page to show after signing in: only ever a path of this site.
+fn next(fields: &[(String, String)]) -> &str {
+    let is_local = |next: &&str| {
+        let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+        is_plain && next.starts_with('/') && !next.starts_with("//")
+    };
+    let named = fields.iter().find(|(name, _)| name == "next");
+    named
+        .map(|(_, next)| next.as_str())
+        .filter(is_local)
+        .unwrap_or("/")
 }
 
 /// Ends the session of a browser.
@@ -100,14 +121,36 @@ fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> String {
     )
 }
 
-fn page(site: &Site, status: StatusCode, wrong: &'static str) -> Response {
+fn page(site: &Site, status: StatusCode, wrong: &'static str, next: &str) -> Response {
     let needs_proxy = !site.address.ip().is_loopback() && site.reception.borrow().tls.is_none();
     show(
         status,
         &Login {
-            frame: Frame::bare("Log in"),
+            frame: Frame::bare("Sign in"),
             wrong,
+            next: next.to_owned(),
             needs_proxy,
         },
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn signing_in_never_leads_to_another_site() {
+        let after = |asked: &str| next(&[("next".to_owned(), asked.to_owned())]).to_owned();
+        assert_eq!(after("/tree?path=%2Fa"), "/tree?path=%2Fa");
+        for asked in [
+            "",
+            "//example.com",
+            "/\\example.com",
+            "/\t/example.com",
+            "https://example.com",
+            "/a\r\nb: c",
+        ] {
+            assert_eq!(after(asked), "/", "{asked:?}");
+        }
+    }
 }

@@ -53,7 +53,7 @@ pub use probe::{
     PersistentWatches, Quota, ServerAnswer, ServerFacts, newest_write_ms, persistent_watches, quotas,
     reads_many_at_once, round_trip, servers, takes_bytes, takes_ephemerals,
 };
-pub use read::{ExpectedChildren, observe, observe_more, observe_permitted, top_level};
+pub use read::{ExpectedChildren, child_names, observe, observe_more, observe_permitted, top_level};
 pub use servers::split;
 pub use session::{Session, SessionKey};
 pub use treekeeper_core::exchange::ReadMethod;

@@ -43,11 +43,19 @@ impl ExpectedChildren {
 /// # Errors
 /// NoAuth, a lost session, the request deadline, a missing chroot.
 pub async fn top_level(session: &Session) -> Result<Vec<String>, ZkError> {
-    let listed = session
-        .repeat("listing", "/", || session.client.get_children("/"))
-        .await;
-    let mut names = match listed {
-        Err(ZkError::NoNode(_)) => return Err(ZkError::NoChroot(session.chroot().to_owned())),
+    child_names(session, &ZnodePath::root()).await
+}
+
+/// Returns the names of a znode's children, sorted.
+///
+/// # Errors
+/// No such znode, NoAuth, a lost session, the request deadline, a missing chroot.
+pub async fn child_names(session: &Session, path: &ZnodePath) -> Result<Vec<String>, ZkError> {
+    let list = || session.client.get_children(path.as_str());
+    let mut names = match session.repeat("listing", path.as_str(), list).await {
+        Err(ZkError::NoNode(_)) if path.is_root() => {
+            return Err(ZkError::NoChroot(session.chroot().to_owned()));
+        }
         listed => listed?,
     };
     names.sort();

@@ -159,7 +159,7 @@ impl Session {
     }
 
     /// Returns the counter of reads and writes.
-    pub(super) fn progress(&self) -> &Progress {
+    pub fn progress(&self) -> &Progress {
         &self.progress
     }
 

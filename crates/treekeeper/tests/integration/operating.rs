@@ -1,5 +1,4 @@
-//! Runs every command of README.md, docs/operating.md, docs/agent.md, docs/ci.md and docs/adopting.md, in order, and
-//! compares its output with the page.
+//! Runs every command of README.md and the manual, in order, and compares its output with the page.
 //!
 //! A block of `console` holds commands after `$ ` (continued after `> `), what they print, and `[exit code
 //! N]` where that isn't 0. A comment `<!-- zookeeper: ... -->` is what another client does to the cluster
@@ -20,7 +19,21 @@ use crate::support::other_client::OtherClient;
 use crate::support::repository::Repository;
 use crate::support::server::Server;
 
-const OPERATING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operating.md");
+const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
+/// The pages that share one cluster, in the order of their story.
+const GUIDES: [&str; 11] = [
+    "how-to/tree-files.md",
+    "runbooks/mass-delete.md",
+    "how-to/saved-plans.md",
+    "runbooks/all-stop.md",
+    "runbooks/drift.md",
+    "how-to/protect.md",
+    "runbooks/rollback.md",
+    "runbooks/stuck-lock.md",
+    "how-to/pull-requests.md",
+    "how-to/serve.md",
+    "how-to/canary.md",
+];
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
 const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/agent.md");
 const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/ci.md");
@@ -295,8 +308,16 @@ fn replaced_word(word: &str) -> String {
 }
 
 #[test]
-fn every_command_of_the_operators_page_does_what_the_page_says() {
-    play(OPERATING, &mut Desk::new(), 25);
+fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
+    let mut desk = Desk::new();
+    for page in GUIDES {
+        play(&format!("{MANUAL}/{page}"), &mut desk, 3);
+    }
+}
+
+#[test]
+fn every_command_of_the_tutorial_does_what_the_page_says() {
+    play(&format!("{MANUAL}/tutorial.md"), &mut Desk::new(), 6);
 }
 
 #[test]
@@ -434,5 +455,7 @@ fn play(path: &str, desk: &mut Desk, commands_min: usize) {
         fs::write(Path::new(path), written).unwrap();
     }
     assert!(commands > commands_min, "only {commands} commands were found");
-    assert!(different.is_empty(), "{}", different.join("\n"));
+    let is_rewritten = std::env::var_os("TREEKEEPER_WRITE_DOCS").is_some();
+    different.retain(|fault| !is_rewritten || fault.contains("--- exit code"));
+    assert!(different.is_empty(), "{path}: {}", different.join("\n"));
 }

@@ -26,6 +26,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
             ("intervention", 2),
             ("convergence", 2),
             ("capture", 2),
+            ("adoption", 2),
             ("exchange", 3),
             ("reconciler", 3),
             ("report", 3),

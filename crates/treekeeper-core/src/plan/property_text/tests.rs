@@ -109,7 +109,7 @@ fn texts_are_compared_line_by_line() {
         numbered(|it| format!("  <host>h{it}</host><password>x{it}</password>\n"))
     );
     insta::assert_snapshot!(change(&xml, &xml.replace("h120<", "h120b<").replace("x300<", "y<")), @"
-    ~ string_value: 2 of 402 lines changed
+    ~ text: 2 of 402 lines changed
         119    <host>h117</host><password>•••781e0aa4</password>
         120    <host>h118</host><password>•••ad0780a9</password>
         121    <host>h119</host><password>•••a9f3e549</password>
@@ -129,7 +129,7 @@ fn texts_are_compared_line_by_line() {
     ");
     let yaml = numbered(|it| format!("- name: n{it}\n"));
     insta::assert_snapshot!(change(&yaml, &yaml.replace("- name: n7\n", "")), @"
-    ~ string_value: 1 of 400 lines removed, 0 added
+    ~ text: 1 of 400 lines removed, 0 added
          5  - name: n4
          6  - name: n5
          7  - name: n6
@@ -139,7 +139,11 @@ fn texts_are_compared_line_by_line() {
         10  - name: n10
     ");
     let long = numbered(|it| format!("<host>h{it}</host>"));
-    insta::assert_snapshot!(change(&long, &long.replace("h120<", "h120b<")), @"~ string_value = …st><host>h119</host><host>h120</host><host>h121</host><host>… -> …t><host>h119</host><host>h120b</host><host>h121</host><host>…");
+    insta::assert_snapshot!(change(&long, &long.replace("h120<", "h120b<")), @"
+    ~ text: 1 line changed
+      - 1  …st><host>h119</host><host>h120</host><host>h121</host><host>…
+      + 1  …t><host>h119</host><host>h120b</host><host>h121</host><host>…
+    ");
     let lines = |end: &str| numbered(|it| format!("{it}{end}\n"));
     assert!(change(&lines("a"), &lines("b")).ends_with("  742 more\n"));
 }
@@ -208,7 +212,7 @@ fn changes_of_formatting_are_said_in_words() {
     let text = numbered(|it| format!("- name: n{it}\n  port: {it}\n"));
     let indented = text.replace("  port", "\tport").replace("n399\n", "n399 \n");
     insta::assert_snapshot!(change(&text, &indented), @r"
-    ~ string_value: only blanks differ in 401 lines
+    ~ text: only blanks differ in 401 lines
       - 2    port: 0
       + 2  \x09port: 0
       - 4    port: 1
@@ -216,13 +220,13 @@ fn changes_of_formatting_are_said_in_words() {
       - 6    port: 2
       + 6  \x09port: 2
     ");
-    insta::assert_snapshot!(change(&text.replace('\n', "\r\n"), &text), @"~ string_value: only line endings differ: CRLF -> LF");
-    insta::assert_snapshot!(change(&text, &text.replacen('\n', "\r\n", 3)), @"~ string_value: only line endings differ: LF -> CRLF in 3 of 800 lines");
-    insta::assert_snapshot!(change(&text, text.trim_end()), @"~ string_value: only the newline at the end was removed");
+    insta::assert_snapshot!(change(&text.replace('\n', "\r\n"), &text), @"~ text: only line endings differ: CRLF -> LF");
+    insta::assert_snapshot!(change(&text, &text.replacen('\n', "\r\n", 3)), @"~ text: only line endings differ: LF -> CRLF in 3 of 800 lines");
+    insta::assert_snapshot!(change(&text, text.trim_end()), @"~ text: only the newline at the end was removed");
     // The one change of meaning isn't lost among the others.
     let edited = indented.replace(": 300\n", ": 301\n").replace('\n', "\r\n");
     insta::assert_snapshot!(change(&text, &edited), @r"
-    ~ string_value: 1 of 800 lines changed; blanks differ in 400 other lines; line endings differ: LF -> CRLF
+    ~ text: 1 of 800 lines changed; blanks differ in 400 other lines; line endings differ: LF -> CRLF
         599  - name: n299
         600  \x09port: 299
         601  - name: n300
@@ -248,7 +252,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
         .replace("key90: v ", "key90: w ")
         .replace("key200:", "new\nkey200:\u{a0}");
     insta::assert_snapshot!(change(&text, &new), @r"
-    ~ string_value: 3 of 400 lines removed, 4 added
+    ~ text: 3 of 400 lines removed, 4 added
           5  key4: v
           6  key5: v
           7  key6: v
@@ -276,7 +280,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
         205  key203: v
     ");
     insta::assert_snapshot!(change(&text, &format!("\u{feff}{text}")), @r"
-    ~ string_value: 1 of 400 lines changed
+    ~ text: 1 of 400 lines changed
       - 1  key0: v
       + 1  \ufeffkey0: v
         2  key1: v

@@ -103,6 +103,7 @@ fn changed(lines: &[DiffLine], all: usize) -> String {
     let count = |sign| lines.iter().filter(|line| line.sign == sign).count();
     let (removed, added) = (count(Sign::Removed), count(Sign::Added));
     match removed == added {
+        true if all == 1 => "1 line changed".to_owned(),
         true => format!("{removed} of {all} lines changed"),
         false => format!("{removed} of {all} lines removed, {added} added"),
     }

@@ -44,7 +44,8 @@ fn only_what_is_mounted_is_trimmed_and_ancestors_stay_as_they_are() {
     );
     insta::assert_snapshot!(text(&plan), @"
     + /configs/shop/a
-        + string_value = '1'
+        + text: 1 line
+            + 1  1
     - /configs/shop/old
     Plan: 1 to create, 0 to change, 1 to delete.
     configs/shop loses 1

@@ -7,7 +7,7 @@ use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
-/// Show the last 500 things that `treekeeper serve` did or heard: syncs, refusals, drift, orders, webhooks
+/// Show the recent events of `treekeeper serve`
 ///
 /// Without --server it asks the daemon on this machine, at http://127.0.0.1:7070.
 #[derive(Debug, Args)]

@@ -24,7 +24,7 @@ use crate::zk::SessionOptions;
 /// How long a running deploy, the session and the run directory may take to be released.
 const ENDING_MAX: Duration = Duration::from_secs(30);
 
-/// Run on a host: deploy the version that /hosts names, and report it
+/// Deploy each new version on this host
 ///
 /// The command of [agent] in the configuration deploys: it gets the version in TREEKEEPER_VERSION, and as JSON on
 /// standard input. The host has a znode below /hosts as long as the agent runs, and the next sync waits until all hosts

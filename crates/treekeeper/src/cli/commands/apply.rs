@@ -27,7 +27,9 @@ Examples:
   treekeeper plan --out plan.json      make it; people read it
   treekeeper apply plan.json           apply exactly that, or nothing";
 
-/// Apply a plan that `plan --out` saved: exactly its operations, and only if nothing has changed since
+/// Apply a plan that `plan --out` saved
+///
+/// It applies exactly the saved operations, and only if nothing has changed since.
 ///
 /// Passes the same gates and takes the same lock as a sync. Inside the lock it plans again from the commit
 /// that the file names, which also has the secrets that the file doesn't, and compares: if a znode, /hosts or

@@ -13,7 +13,7 @@ use crate::cli::say;
 use crate::cli::server::ServerArgs;
 use crate::cli::stdout::print_folded;
 
-/// Show the audit log, newest first: the last 1,000 stops, resumes, pauses, rollbacks, overrides and other actions
+/// Show who stopped, paused, rolled back or overrode what
 ///
 /// The log is stored in ZooKeeper, and has the actions of the command line, of every daemon and of agents.
 #[derive(Debug, Args)]

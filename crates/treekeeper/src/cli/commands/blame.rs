@@ -17,8 +17,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper blame /crm                where the znode is written, and each of its properties
   treekeeper blame /crm threads        which commit wrote the line of the property, and what it overrides";
 
-/// Show where a znode or property comes from: file and line, the commit that wrote it, and whether the live
-/// tree has it
+/// Show the file, line and commit behind a znode
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct BlameArgs {

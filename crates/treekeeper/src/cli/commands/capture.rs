@@ -32,7 +32,7 @@ const EXAMPLES: &str = "Examples:
 
 Exit codes: 0 the working copy has all of the drift, 1 some of it is not captured, or an error.";
 
-/// Write drift into the working copy of a clone, so that it can be committed
+/// Copy drift into a clone, so that you can commit it
 ///
 /// Each change goes to the file and the layer that define the znode; comments and other lines stay.
 /// A znode that the working copy changes in another way is listed and left alone.

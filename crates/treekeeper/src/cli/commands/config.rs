@@ -17,7 +17,7 @@ use crate::cli::reply::{self, print_ok, print_script};
 use crate::cli::stdout::{print_json, print_text};
 use crate::cli::{config_pages, say};
 
-/// Show or check the configuration, or print an example
+/// Show or check the machine configuration
 #[derive(Debug, Args)]
 pub struct ConfigArgs {
     /// The subcommand

@@ -21,7 +21,7 @@ use crate::cli::global::Global;
 use crate::cli::interrupt::{Interrupted, Interrupts};
 use crate::cli::say;
 
-/// Show in twenty seconds what treekeeper does, on an in-memory ZooKeeper of its own
+/// Watch a short tour on an in-memory ZooKeeper
 ///
 /// Needs only git. Runs treekeeper's own commands on a temporary git repository and ZooKeeper, beside the agents of two
 /// hosts: syncs, plans, a canary, a slow host, a deploy that fails and stops the cluster, a change by hand and its
@@ -244,7 +244,7 @@ fn keep(screen: &Screen, stage: &Stage, interrupts: &Interrupts) -> Result<(), S
 fn open(screen: &Screen, stage: &Stage) -> Result<Dashboard, Problem> {
     let dashboard = Dashboard::open(stage)?;
     screen.sentence(&format!("\nThe dashboard: {}", dashboard.address));
-    screen.sentence(&format!("Log in with the token {}", dashboard.token));
+    screen.sentence(&format!("Sign in with the token {}", dashboard.token));
     screen.sentence("It shows a host in every state, a change by hand, and a commit that waits for hosts.");
     Ok(dashboard)
 }

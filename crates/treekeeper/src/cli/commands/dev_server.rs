@@ -27,7 +27,9 @@ use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 use crate::git;
 
-/// Serve an in-memory ZooKeeper, for development and CI: never for production
+/// Run an in-memory ZooKeeper for development and CI
+///
+/// Never use it in production.
 ///
 /// Runs in the foreground until Ctrl-C or SIGTERM, then exits with 0. Any ZooKeeper client can use it: it
 /// speaks the protocol of ZooKeeper 3.8, or does as ClickHouse Keeper (--dialect), without TLS, SASL and quotas. All data is lost when it ends.

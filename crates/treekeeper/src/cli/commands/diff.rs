@@ -18,8 +18,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
 use crate::cli::{ending, say};
 
-/// Show drift: how the live tree differs from the deployed commit, and when and in which transaction it was
-/// changed
+/// Show drift: how the live tree differs from git
 ///
 /// The output is the plan that would repair it: + is missing, ~ was changed, - is extra.
 #[derive(Debug, Args)]

@@ -14,7 +14,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_json, print_text};
 use crate::cli::terminal::{GREEN, RED, YELLOW};
 
-/// Check everything that a sync needs, and print a fix for whatever fails
+/// Check the servers, permissions and repository
 ///
 /// Checks git and the repository, the servers' releases, the session and its latency, what ACLs deny, open
 /// ACLs, quotas, the size of requests, the lock and other syncers, and the clock. Changes nothing. Exits with

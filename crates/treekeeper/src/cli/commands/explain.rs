@@ -20,7 +20,9 @@ const EXAMPLES: &str = "Examples:
   treekeeper explain exit 3            what an exit code means, and the refusals that end with it
   treekeeper explain                   one line for each code";
 
-/// Explain a code such as TK0104, or a refusal such as stopped; without one, list them all
+/// Explain an error code, such as TK0104
+///
+/// It also takes the name of a refusal, such as stopped. Without an argument, it lists all codes.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {

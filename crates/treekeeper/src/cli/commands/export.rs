@@ -45,7 +45,7 @@ After a commit of what is exported, the plan is empty.";
 /// What only a tree file has.
 const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "output", "snapshot"];
 
-/// Print the live tree as a tree file, or write it into a directory
+/// Write a live subtree to files
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExportArgs {

@@ -26,7 +26,7 @@ that holds one is.";
 /// How many lines of a file `--check` shows before it only counts them.
 const SHOWN_LINES_MAX: usize = 5;
 
-/// Format tree files: indents, spaces around signs, line ends; comments and values stay
+/// Format tree files
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct FmtArgs {

@@ -16,7 +16,7 @@ use crate::cli::reply;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 
-/// Print a znode's properties as JSON, or one property, links followed
+/// Print the data or one property of a znode
 #[derive(Debug, Args)]
 pub struct GetArgs {
     /// The znode, symbolic links followed

@@ -21,7 +21,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper history                   the last deployments
   treekeeper history show 12           what number 12 changed";
 
-/// Show the last deployments, heals and edits, newest first
+/// List past deployments, heals and edits
 ///
 /// The last 100 deployments and the last 100 other operations are kept, in one numbering. With --json each also has the commit before it and a
 /// digest of the plan that would undo it.

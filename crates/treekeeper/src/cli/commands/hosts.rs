@@ -28,7 +28,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper hosts drain web-3 --end   it is back
   treekeeper hosts remove web-3        web-3 is gone for good";
 
-/// Show the hosts: versions, who is missing since when, and the rollout
+/// List the hosts and their versions; drain or remove one
 ///
 /// Agents write below /treekeeper/roster when they start and when they deploy, so that a host that is down is missed.
 /// Whether a sync waits for it is up to `gate` in [hosts].

@@ -17,7 +17,7 @@ use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::View;
 use crate::cli::{reply, say};
 
-/// Import one tree file at a path, with the same planner, lock and transactions as sync
+/// Load one tree file into the cluster, without git
 ///
 /// Each znode that the file names gets exactly the properties that it has there.
 #[derive(Debug, Args)]

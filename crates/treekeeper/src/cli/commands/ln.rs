@@ -9,7 +9,9 @@ use crate::cli::edit::change;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 
-/// Set a symbolic link: TARGET is where it leads, SOURCE the path of the link
+/// Create a symbolic link between znodes
+///
+/// TARGET is where the link leads, and SOURCE is the path of the link.
 #[derive(Debug, Args)]
 pub struct LinkArgs {
     /// The path that the link leads to; with a trailing slash, the link's name is added to it

@@ -17,7 +17,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::say;
 use crate::cli::stdout::{print_json, print_text};
 
-/// Show the cluster lock, and remove a holder that hangs
+/// Show or break the cluster lock
 #[derive(Debug, Args)]
 pub struct LockArgs {
     /// The subcommand

@@ -21,7 +21,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper man | man -l -            read the page of the program
   treekeeper man pages                 write a page for each command, and treekeeper.toml(5), into pages";
 
-/// Write manual pages
+/// Write the manual pages
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ManArgs {

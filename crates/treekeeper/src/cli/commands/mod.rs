@@ -23,8 +23,10 @@ pub mod get;
 pub mod history;
 pub mod hosts;
 pub mod import;
+pub mod init;
 pub mod ln;
 pub mod lock;
+pub mod ls;
 pub mod man;
 pub mod monitor;
 pub mod parse;
@@ -47,9 +49,10 @@ pub mod validate;
 
 use clap::Subcommand;
 
-/// The commands, in the order in which help lists them; what each does is said by its arguments.
+/// The commands; the arguments of each describe it, and `help.rs` puts it in a group.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    Init(init::InitArgs),
     Sync(sync::SyncArgs),
     Plan(plan::PlanArgs),
     Apply(apply::ApplyArgs),
@@ -77,6 +80,7 @@ pub enum Command {
     Validate(validate::ValidateArgs),
     Fmt(fmt::FmtArgs),
     Parse(parse::ParseArgs),
+    Ls(ls::ListArgs),
     Tree(tree::TreeArgs),
     Export(export::ExportArgs),
     Import(import::ImportArgs),

@@ -21,7 +21,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_json, print_text};
 use crate::zk;
 
-/// Say in one line whether this host, or all of them, run what they should: for Nagios and its kind
+/// Run a Nagios-style health check of this host or the cluster
 ///
 /// The exit code is 0 if all is ok, 1 for a warning and 2 if it is critical. The words are those of the original's
 /// monitors.

@@ -15,7 +15,7 @@ use crate::cli::global::Global;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 
-/// Print a parsed tree file as JSON
+/// Print a tree file as JSON
 #[derive(Debug, Args)]
 pub struct ParseArgs {
     /// The tree file, or - for standard input

@@ -22,8 +22,9 @@ Examples:
   treekeeper pause --heal /app --until 30m     no daemon reverts changes of /app for half an hour
   treekeeper resume --sync                     ends the pause of syncs now";
 
-/// Set the version of /hosts to False: hosts hold; the next sync does not wait for hosts to converge, and
-/// ends the pause
+/// Hold host deploys, automatic syncs or self-healing
+///
+/// Without --sync or --heal it sets the version in /hosts to False: hosts hold, and the next sync ends the pause without waiting for them to converge.
 ///
 /// With --sync or --heal the hosts are left alone: it holds what each `treekeeper serve` of the cluster does by
 /// itself. Such a pause ends by itself, and `treekeeper sync` works meanwhile.

@@ -12,6 +12,7 @@ use treekeeper_core::report::{Command, ending as endings, summary};
 use crate::app::plan_file::{self, Shape};
 use crate::app::request::SyncRequest;
 use crate::app::settings::Settings;
+use crate::app::worktree::Worktree;
 use crate::app::{Problem, snapshot, sync};
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
@@ -26,10 +27,11 @@ use crate::zk::SessionOptions;
 const EXAMPLES: &str = "\
 Examples:
   treekeeper plan                      what a sync would do now
+  treekeeper plan --worktree           include the edits that you have not committed
   treekeeper plan --check              ask the server, too, whether it would accept it
   treekeeper plan --out plan.json      keep it, to be applied later: treekeeper apply plan.json";
 
-/// Show what sync would do, per znode and property
+/// Preview the changes that a sync would make
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("on_drift", |it| it.conflicts_with("server")))]
 pub struct PlanArgs {
@@ -47,6 +49,9 @@ pub struct PlanArgs {
     /// Plan this commit, tag or branch instead of the branch's tip
     #[arg(long, value_name = "REV", conflicts_with = "server")]
     revision: Option<String>,
+    /// Plan the files as they are on disk, committed or not, except those that git ignores
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".", conflicts_with_all = ["out", "revision", "server"])]
+    worktree: Option<PathBuf>,
     /// Also delete top-level znodes that earlier commits defined and this one doesn't
     #[arg(long, conflicts_with = "server")]
     prune_roots: bool,
@@ -80,11 +85,27 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
             false => Exit::Done,
         });
     }
-    let settings = global.settings()?;
-    match &options.against {
-        Some(file) => over_snapshot(global, settings, options, file),
-        None => over_live_tree(global, &settings, options),
+    let mut settings = global.settings()?;
+    let worktree = options.worktree.as_deref();
+    let worktree = worktree
+        .map(|directory| Worktree::replace_repository(&mut settings, directory))
+        .transpose()?;
+    let (mut receipt, against) = match &options.against {
+        Some(file) => over_snapshot(global, &mut settings, options, file)?,
+        None => (over_live_tree(global, &settings, options)?, None),
+    };
+    let directory = worktree.map(|worktree| worktree.directory.to_string_lossy().into_owned());
+    if directory.is_some() {
+        // That commit was temporary.
+        receipt.revision = None;
     }
+    let view = View {
+        against: against.as_ref(),
+        directory: directory.as_deref(),
+        full: options.full,
+        ..View::asked(global.json, options.format, options.show_secrets, Command::Plan)?
+    };
+    report(global, &settings, options, &receipt, &view)
 }
 
 fn request(options: &PlanArgs) -> SyncRequest {
@@ -100,7 +121,7 @@ fn request(options: &PlanArgs) -> SyncRequest {
     }
 }
 
-fn over_live_tree(global: &Global, settings: &Settings, options: &PlanArgs) -> Result<Exit, Problem> {
+fn over_live_tree(global: &Global, settings: &Settings, options: &PlanArgs) -> Result<Receipt, Problem> {
     let connection = match options.check {
         true => settings.connection()?,
         false => settings.connection()?.for_reading(),
@@ -120,26 +141,26 @@ fn over_live_tree(global: &Global, settings: &Settings, options: &PlanArgs) -> R
         };
         plan_file::write(file, &receipt, &syncer, shape, Timestamp::now())?;
     }
-    report(global, settings, options, &receipt, None)
+    Ok(receipt)
 }
 
 /// Plans without ZooKeeper: credentials are not read.
 fn over_snapshot(
     global: &Global,
-    mut settings: Settings,
+    settings: &mut Settings,
     options: &PlanArgs,
     file: &Path,
-) -> Result<Exit, Problem> {
+) -> Result<(Receipt, Option<SnapshotReport>), Problem> {
     let snapshot = snapshot::read(file, std::io::stdin().lock())?;
     settings.add_secret_names(snapshot.redaction.names());
     let repository = settings.repository()?;
-    let syncer = syncer(&settings, SessionOptions::default(), LockWait::default())?;
+    let syncer = syncer(settings, SessionOptions::default(), LockWait::default())?;
     let request = request(options);
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::plan_against(&syncer, &repository, &snapshot, &request);
     let receipt = run_against(job, &snapshot, &mut print_event);
     let against = SnapshotReport::of(&snapshot, Timestamp::now());
-    report(global, &settings, options, &receipt, Some(&against))
+    Ok((receipt, Some(against)))
 }
 
 /// Prints a plan and returns the exit code.
@@ -148,17 +169,12 @@ fn report(
     settings: &Settings,
     options: &PlanArgs,
     receipt: &Receipt,
-    against: Option<&SnapshotReport>,
+    view: &View<'_>,
 ) -> Result<Exit, Problem> {
-    let view = View {
-        against,
-        full: options.full,
-        ..View::asked(global.json, options.format, options.show_secrets, Command::Plan)?
-    };
     if !view.is_text() {
         view.print(receipt, &settings.redaction())?;
     }
-    if let (Some(against), false) = (against, global.quiet) {
+    if let (Some(against), false) = (view.against, global.quiet) {
         say::say(&format!(
             "Planned over {}, by {}.",
             against.reported(),
@@ -173,6 +189,10 @@ fn report(
         return Ok(exit);
     }
     if view.is_text() {
+        view.subject(receipt)
+            .iter()
+            .filter(|_| !global.quiet)
+            .for_each(|line| say::say(line));
         view.print(receipt, &settings.redaction())?;
     }
     say::warnings(&receipt.warnings);

@@ -15,7 +15,7 @@ use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 
-/// Print the real path, symbolic links resolved
+/// Print the path that a symbolic link leads to
 #[derive(Debug, Args)]
 pub struct ResolveArgs {
     /// The path

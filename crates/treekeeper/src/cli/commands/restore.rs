@@ -29,7 +29,7 @@ Examples:
   treekeeper restore 12 --dry-run         what restoring them would change
   treekeeper restore 12 /configs/books    restore this znode and those below it";
 
-/// Put back the znodes that a sync, heal or edit overwrote and backed up
+/// Restore znodes from the backup of an operation
 ///
 /// Shows the plan and applies it under the cluster lock. The znodes get their saved data and ACLs, and the
 /// data that this overwrites are backed up in turn. Daemons do not heal the restored paths for an hour:

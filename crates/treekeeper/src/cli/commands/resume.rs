@@ -14,7 +14,7 @@ use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
 use crate::cli::server::ServerArgs;
 
-/// End a stop or a pause: put a version back
+/// End a stop or a pause
 #[derive(Debug, Args)]
 pub struct ResumeArgs {
     /// The version to put back [default: the one that stop replaced, else the deployed commit]

@@ -30,7 +30,7 @@ Examples:
   treekeeper history                       which deployments there are
   treekeeper unpin && treekeeper sync      forward again, to the newest commit";
 
-/// Go back to an earlier commit and stay there: the cluster is pinned until `unpin`
+/// Deploy an earlier commit, and pin the cluster to it
 ///
 /// A rollback is a sync like any other, with the same plan, gates and lock, to a commit that may be older
 /// than the deployed one. It shows its plan before it applies it. From then on a plain sync is refused, so

@@ -41,7 +41,7 @@ use crate::zk::SessionOptions;
 /// How long the daemon may take to finish the transaction in flight, and to return the lock and the session.
 const ENDING_MAX: Duration = Duration::from_secs(10);
 
-/// Follow the branch until Ctrl-C: deploy each new commit, report or revert drift
+/// Deploy every push, watch for drift, and serve the dashboard
 ///
 /// It asks git at every --poll, and at once when a webhook is received at /hooks/git ([webhook] in the
 /// configuration). Refusals, such as hosts that have not converged, are retried; what is wrong with ZooKeeper or

@@ -18,7 +18,7 @@ use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::runtime::block_on;
 
-/// Set properties of a znode, and leave the others; or replace its data
+/// Write the data or properties of a znode
 #[derive(Debug, Args)]
 pub struct SetArgs {
     /// The znode

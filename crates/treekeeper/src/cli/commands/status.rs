@@ -17,7 +17,7 @@ use crate::cli::say;
 use crate::cli::server::ServerArgs;
 use crate::cli::stdout::print_folded;
 
-/// Show the state of the cluster in one sentence, then versions, drift, hosts and the lock
+/// Show the deployed commit, drift, hosts and the lock
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     /// Exit with 0 only if everything is ok: 2 for drift, an incomplete sync or a branch that is ahead, 4 if hosts lag, 5 if stopped, 8 if

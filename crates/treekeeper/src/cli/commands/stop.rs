@@ -11,7 +11,9 @@ use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
 use crate::cli::server::ServerArgs;
 
-/// ALL STOP: set the version of /hosts to None, so that no host deploys and no sync runs
+/// Block all syncs and host deploys (ALL STOP)
+///
+/// It sets the version in /hosts to None. `treekeeper resume` ends it.
 #[derive(Debug, Args)]
 pub struct StopArgs {
     #[command(flatten)]

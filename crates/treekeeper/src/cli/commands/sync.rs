@@ -21,7 +21,7 @@ use crate::cli::server::ServerArgs;
 use crate::cli::{ending, say};
 use crate::zk::SessionOptions;
 
-/// Deploy the newest commit: make the live tree equal to its files, then set the version of /hosts
+/// Deploy the newest commit to the cluster
 ///
 /// With --server the leading daemon runs it, and --revision and every override need the role admin.
 #[derive(Debug, Args)]

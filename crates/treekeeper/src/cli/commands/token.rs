@@ -15,7 +15,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper token new ada --role operator >> /etc/treekeeper/tokens
   systemctl reload treekeeper-serve";
 
-/// Make tokens: who may use `treekeeper serve`, and for what
+/// Create tokens for the API and the dashboard
 #[derive(Debug, Args)]
 pub struct TokenArgs {
     /// The subcommand

@@ -19,7 +19,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 
-/// Print the live tree, ephemeral znodes included
+/// Print a live subtree with its data
 #[derive(Debug, Args)]
 pub struct TreeArgs {
     /// The znode to start at

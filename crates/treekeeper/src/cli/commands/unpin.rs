@@ -11,7 +11,7 @@ use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
 use crate::cli::server::ServerArgs;
 
-/// Lift a pin: the next sync deploys the newest commit again
+/// Let syncs deploy the newest commit again after a rollback
 #[derive(Debug, Args)]
 pub struct UnpinArgs {
     #[command(flatten)]

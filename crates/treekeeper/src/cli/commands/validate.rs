@@ -15,7 +15,7 @@ use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper validate trees                   for people and pre-commit hooks
+  treekeeper validate                         check the current directory
   treekeeper validate --format sarif trees    for code hosts that show errors beside the lines
 
 Exit codes: 0 nothing is wrong, apart from warnings, 1 something is; `treekeeper explain CODE` explains an error.";
@@ -31,7 +31,7 @@ enum FormatArg {
     Sarif,
 }
 
-/// Check tree files offline, and report every error
+/// Check a repository's files without a cluster
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ValidateArgs {
@@ -40,7 +40,7 @@ pub struct ValidateArgs {
     format: Option<FormatArg>,
     /// Tree files and the repository's treekeeper.toml, or their directory; of several, each is a layer over those before
     /// it
-    #[arg(required = true, value_name = "PATH")]
+    #[arg(default_value = ".", value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
 

@@ -1,5 +1,6 @@
 //! The hosts: those that need somebody first.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
@@ -20,11 +21,38 @@ use crate::server::gate::Caller;
 use crate::server::{Site, answer};
 
 /// Which hosts are shown.
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Asked {
     state: String,
+    role: String,
+    /// A part of the host's name, in any case.
+    name: String,
     from: usize,
+}
+
+impl Asked {
+    fn admits(&self, host: &HostRow) -> bool {
+        (self.state.is_empty() || host.state.into_str() == self.state)
+            && (self.role.is_empty() || host.role.as_ref() == Some(&self.role))
+            && host
+                .name
+                .to_lowercase()
+                .contains(&self.name.trim().to_lowercase())
+    }
+
+    /// Returns the address of the same search for this state, from this row on.
+    fn address(&self, state: &str, from: &str) -> String {
+        address(
+            "/hosts",
+            &[
+                ("state", state),
+                ("role", &self.role),
+                ("name", &self.name),
+                ("from", from),
+            ],
+        )
+    }
 }
 
 /// The page at `/hosts`.
@@ -37,6 +65,11 @@ struct HostsPage {
     version: String,
     /// States that hosts have, how many do, and where only these are.
     states: Vec<(&'static str, usize, String, bool)>,
+    /// The roles that hosts have.
+    roles: BTreeSet<String>,
+    asked: Asked,
+    /// The address that shows all states.
+    all_states: String,
     /// Whether all states are shown.
     is_all: bool,
     /// How many are known, how many of them are there, and how many of these have converged.
@@ -135,24 +168,16 @@ fn page(frame: Frame, report: &HostsReport, asked: &Asked) -> HostsPage {
         .copied()
         .map(|state| (state.into_str(), count(state)))
         .filter(|(_, count)| *count > 0)
-        .map(|(word, count)| {
-            (
-                word,
-                count,
-                address("/hosts", &[("state", word)]),
-                word == asked.state,
-            )
-        })
+        .map(|(word, count)| (word, count, asked.address(word, ""), word == asked.state))
         .collect();
     if states.len() < 2 && asked.state.is_empty() {
         states.clear();
     }
     let (all, converged) = (hosts.len(), count(HostState::Converged));
     let there = all - count(HostState::Missing);
-    hosts.retain(|host| asked.state.is_empty() || host.state.into_str() == asked.state);
+    hosts.retain(|host| asked.admits(host));
     let next = asked.from.saturating_add(ROWS_MAX);
     let left_out = hosts.len().saturating_sub(next);
-    let more = [("state", &asked.state[..]), ("from", &next.to_string())];
     let shown = hosts.iter().skip(asked.from).take(ROWS_MAX);
     HostsPage {
         frame,
@@ -168,11 +193,14 @@ fn page(frame: Frame, report: &HostsReport, asked: &Asked) -> HostsPage {
             .filter(|version| !matches!(&version[..], "None" | "False"))
             .unwrap_or_default(),
         states,
+        roles: report.hosts.iter().filter_map(|host| host.role.clone()).collect(),
+        asked: asked.clone(),
+        all_states: asked.address("", ""),
         is_all: asked.state.is_empty(),
         all,
         there,
         converged,
         rows: shown.map(|host| Row::new(host)).collect(),
-        more: (left_out > 0).then(|| (left_out, address("/hosts", &more))),
+        more: (left_out > 0).then(|| (left_out, asked.address(&asked.state, &next.to_string()))),
     }
 }

@@ -5,6 +5,7 @@
 
 pub(super) mod activity;
 mod changes;
+mod code;
 pub(super) mod history;
 pub(super) mod hosts;
 pub(super) mod orders;
@@ -12,6 +13,7 @@ pub(super) mod overview;
 pub(super) mod plan;
 mod recovery;
 pub(super) mod refused;
+mod side_tree;
 pub(super) mod tree;
 
 use std::borrow::Cow;

@@ -68,7 +68,7 @@ pub(crate) async fn for_people(State(site): State<Arc<Site>>, request: Request, 
 /// Returns what a person reads first.
 fn title(status: StatusCode) -> &'static str {
     match status {
-        StatusCode::UNAUTHORIZED => "Log in first",
+        StatusCode::UNAUTHORIZED => "Sign in first",
         StatusCode::FORBIDDEN => "You may not do this",
         StatusCode::NOT_FOUND => "Not found",
         StatusCode::MISDIRECTED_REQUEST => "This is another host",

@@ -11,9 +11,12 @@ use serde::Deserialize;
 use treekeeper_core::model::{Ownership, Share};
 use treekeeper_core::model::{ZnodePath, printable, short_version, utc};
 use treekeeper_core::operation::Timestamp;
+use treekeeper_core::plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord};
 use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
 
+use super::code::{self, LINES_MAX, Line, untabbed};
+use super::side_tree::{self, Level};
 use super::{Frame, show};
 use crate::app::browse::SeenZnode;
 use crate::app::znode_path::live_path;
@@ -25,7 +28,7 @@ use crate::server::{Site, answer};
 /// What is shown of a znode, with the names that people read.
 const TABS: [(&str, &str); 4] = [
     ("data", "Data"),
-    ("files", "Files and live"),
+    ("files", "Git and live"),
     ("stat", "Stat"),
     ("acl", "ACL"),
 ];
@@ -53,6 +56,9 @@ struct TreePage {
     tabs: Vec<(&'static str, String, bool)>,
     tab: &'static str,
     znode: SeenZnode,
+    /// Its data as text, and how many more lines that has.
+    code: Option<(Vec<Line>, usize)>,
+    levels: Vec<Level>,
     /// Badges of the znode itself.
     marks: Vec<&'static str>,
     stat: Vec<(&'static str, String)>,
@@ -80,6 +86,8 @@ struct Files {
     /// The deployed commit, by whom and when.
     deployed: Option<(String, String, String)>,
     rows: Vec<Pair>,
+    /// A text in git and in the live znode, instead of `rows`.
+    text: Vec<Row>,
 }
 
 /// A property in the files and in the live tree.
@@ -120,7 +128,8 @@ pub(crate) async fn tree(
     };
     let frame = Frame::new(&site, &caller, "/tree", printable(path.as_str()));
     let drifted = site.handle.snapshot().drifted;
-    let page = page(frame, &path, tab, (level, znode, &drifted), files);
+    let mut page = page(frame, &path, tab, (level, znode, &drifted), files);
+    page.levels = side_tree::levels(&site, &path).await;
     show(StatusCode::OK, &page)
 }
 
@@ -161,6 +170,13 @@ fn page(
             znode.ownership.share(path),
         ),
         znode: znode.clone(),
+        code: text_of(path, znode).map(|lines| {
+            (
+                code::highlighted(path.name(), &lines),
+                lines.len().saturating_sub(LINES_MAX),
+            )
+        }),
+        levels: Vec::new(),
         files,
         children: level
             .children
@@ -174,6 +190,19 @@ fn page(
             .map(|_| address("/tree", &parameters))
             .unwrap_or_default(),
     }
+}
+
+/// Returns the data of a znode as lines, if they are text or a JSON file.
+fn text_of(path: &ZnodePath, znode: &SeenZnode) -> Option<Vec<NumberedLine>> {
+    znode.text.clone().or_else(|| {
+        let is_json = path.name().ends_with(".json") && !znode.lines.is_empty();
+        let value: serde_json::Value = serde_json::from_str(&znode.properties).ok().filter(|_| is_json)?;
+        value.get("string_value").is_none().then(|| {
+            (1..)
+                .zip(format!("{value:#}").lines().map(str::to_owned))
+                .collect()
+        })
+    })
 }
 
 /// Returns the badges of a znode: who owns it, and whether it is ephemeral, protected or drifted.
@@ -242,6 +271,7 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
         change: None,
         deployed: None,
         rows: Vec::new(),
+        text: Vec::new(),
     };
     let question = Question::Blame {
         path: path.clone(),
@@ -252,21 +282,21 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
-                "No file has it: it is ephemeral, and ends with its session.".to_owned()
+                "This znode is not in git: it is ephemeral, and ends with its session.".to_owned()
             }
             UndefinedWord::Reserved => {
-                "No file has it: it belongs to treekeeper, the hosts or the locks.".to_owned()
+                "This znode is reserved for treekeeper, the hosts or the locks.".to_owned()
             }
             UndefinedWord::Orphan => {
-                "No file has it any more, and it stays until somebody prunes it.".to_owned()
+                "This znode was removed from git, and stays until it is pruned.".to_owned()
             }
             UndefinedWord::Extra => {
-                "No file has it: somebody else created it, and a repair deletes it.".to_owned()
+                "This znode is not in git. Another client created it, and a repair deletes it.".to_owned()
             }
             UndefinedWord::Application => found.owner.as_ref().map(owned).unwrap_or_default(),
-            UndefinedWord::Unmanaged => "No file has it: it is not managed.".to_owned(),
+            UndefinedWord::Unmanaged => "This znode is not managed.".to_owned(),
         }),
-        Ok(_) => nothing("The files say nothing of it.".to_owned()),
+        Ok(_) => nothing("This znode is not in git.".to_owned()),
         Err(problem) => nothing(format!("The files can't be compared: {}.", problem.message())),
     }
 }
@@ -288,13 +318,24 @@ fn defined(found: &DefinedReport) -> Files {
             place: place(&property.place),
         }
     });
+    let lines = |lines: &[NumberedLine]| -> Vec<NumberedLine> {
+        lines
+            .iter()
+            .take(LINES_MAX)
+            .map(|(number, text)| (*number, untabbed(text)))
+            .collect()
+    };
+    let text = match &found.properties.iter().chain(&found.besides).collect::<Vec<_>>()[..] {
+        [only] if let [Some(git), Some(live)] = &only.lines => side_by_side(&lines(git), &lines(live)),
+        _ => Vec::new(),
+    };
     let change = &found.last_change;
     Files {
         sentence: match found.live {
             _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
-            LiveWord::Same => "The live znode is as the deployed files say.".to_owned(),
-            LiveWord::Differs => "The live znode differs from the deployed files.".to_owned(),
-            LiveWord::Missing => "The deployed files have it, and it is not there.".to_owned(),
+            LiveWord::Same => "The live znode matches the deployed commit.".to_owned(),
+            LiveWord::Differs => "The live znode differs from the deployed commit.".to_owned(),
+            LiveWord::Missing => "The deployed commit defines this znode, but it does not exist.".to_owned(),
         },
         differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),
@@ -311,7 +352,8 @@ fn defined(found: &DefinedReport) -> Files {
                 deployed.at.clone(),
             )
         }),
-        rows: rows.collect(),
+        rows: rows.filter(|_| text.is_empty()).collect(),
+        text,
     }
 }
 

@@ -129,7 +129,7 @@ fn every_attempt_is_refused() {
     an escaped path upwards: 404
     a login that leads away: 303, leads to /
     two slashes: 404
-    a page for nobody: 303, leads to /login
+    a page for nobody: 303, leads to /login?next=/hosts
     a header in a value: 303, leads to /?order=ID
     ");
     assert!(

@@ -9,13 +9,13 @@ fn the_demo_shows_every_state() {
     let treekeeper = Treekeeper::offline();
     let mut demo = Foreground::start(&treekeeper, &["demo", "--keep", "--fast"]);
     let address = demo.line_with("The dashboard: ").replace("The dashboard: ", "");
-    let token = demo.line_with("Log in with the token ");
+    let token = demo.line_with("Sign in with the token ");
     let token = token.rsplit(' ').next().expect("a token");
     demo.line_with("Then edit");
     let browser = Browser::start(Setup::default());
     browser.open(&format!("{address}/login"));
     browser.fill("#token", token);
-    browser.press("Log in");
+    browser.press("Sign in");
     for word in [
         "is not deployed",
         "drifted",

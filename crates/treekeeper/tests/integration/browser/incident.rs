@@ -65,7 +65,7 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
         "#token",
         made.stderr.trim_end().rsplit(' ').next().expect("a token"),
     );
-    browser.press("Log in");
+    browser.press("Sign in");
     shows("2 of 2 converged");
 
     let bad = push(0);

@@ -43,7 +43,7 @@ fn a_server_that_goes_is_missed_and_found_again() {
     });
     site.restart();
     wait("the page", || !browser.text().contains("does not answer"));
-    assert!(!browser.text().contains("Your login has ended"));
+    assert!(!browser.text().contains("Your session has expired"));
 }
 
 #[test]
@@ -53,9 +53,11 @@ fn a_token_that_ends_ends_the_stream() {
     site.log_in(&browser, "viewer");
     wait("the listener", || browser.run(LISTENERS)[0] == json!(1));
     site.change_tokens("");
-    wait("the message", || browser.text().contains("Your login has ended"));
+    wait("the message", || {
+        browser.text().contains("Your session has expired")
+    });
     // Nobody asks again and again.
     wait("the end", || browser.run(LISTENERS) == json!([0, 0]));
-    browser.press("Log in");
+    browser.press("Sign in");
     wait("the form", || browser.address() == site.url("/login"));
 }

@@ -74,7 +74,7 @@ fn every_page_works_without_scripts() {
     for (page, text) in [
         ("Plan", "Nothing to change"),
         ("Drift", "Nothing to change"),
-        ("Tree", "Children"),
+        ("Tree", "children here"),
         ("Hosts", "No hosts report here"),
         ("History", "web shop"),
         ("Activity", "Activity"),

@@ -122,7 +122,7 @@ impl Site {
         let token = self.token(role, role);
         browser.open(&self.url("/login"));
         browser.fill("#token", &token);
-        browser.press("Log in");
+        browser.press("Sign in");
         wait("the overview", || browser.address() == self.url("/"));
         wait("the first look", || {
             !browser.text().contains("was not read yet") || {

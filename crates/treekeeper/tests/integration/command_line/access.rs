@@ -249,6 +249,7 @@ fn a_quota_that_the_server_enforces() {
     ");
     let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
     assert_snapshot!(scene.words(&checked.stderr), @"
+    Plan for commit <next short>:
     error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
     hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
     ");
@@ -385,7 +386,10 @@ fn who_can_read_new_znodes_is_reported() {
     scene.configure(&text);
     scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
     let planned = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&planned.stderr), @"note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them");
+    assert_snapshot!(scene.words(&planned.stderr), @"
+    Plan for commit <next short>:
+    note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
+    ");
     let json = scene.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);

@@ -127,6 +127,7 @@ fn the_whole_story() {
        -    percent = 5
        $ git commit -qam 'Four workers, no preview'
        $ treekeeper plan
+       Plan for commit dd41396ab4cf:
        ~ /shop
            ~ workers = 2 -> 4
              (1 unchanged)
@@ -159,6 +160,7 @@ fn the_whole_story() {
        note: /shop is managed: what differs from 7e2d130a2ea5 there is drift, and a later sync undoes it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
+       Plan for commit 7e2d130a2ea5:
        Drift since the last sync:
        ~ /shop
            ~ workers = 99 -> 4

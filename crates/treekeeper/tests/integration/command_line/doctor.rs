@@ -213,7 +213,7 @@ fn a_server_that_never_answers_is_a_line_and_no_wait() {
         .collect();
     assert_snapshot!(lines.join("\n"), @"
     warning  repository  none is configured: sync, plan and drift need one
-             fix: give --url GIT_URL, or set `url` in [git] of treekeeper.toml
+             fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     warning  server      SERVER takes connections and doesn't answer
              fix: look into its log, restart it, or take it out of the connection string (--zookeeper)
     fail     session     cannot reach ZooKeeper at SERVER: no answer within 1 s
@@ -232,6 +232,6 @@ fn without_git_it_says_so() {
     fail     git           couldn't find the git command
              fix: install git, or put its directory into PATH
     warning  repository    none is configured: sync, plan and drift need one
-             fix: give --url GIT_URL, or set `url` in [git] of treekeeper.toml
+             fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }

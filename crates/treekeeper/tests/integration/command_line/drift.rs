@@ -197,6 +197,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_eq!(reported["outcome"], json!("same-version"));
     let output = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&output.stderr), @"
+    Plan for commit <first short>:
     note: 2 znodes would be backed up first, since git cannot give the data back
     hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
     ");

@@ -324,7 +324,7 @@ fn json_holds_the_same_texts() {
 fn the_help_of_explain() {
     let help = Treekeeper::offline().stdout(&["explain", "-h"]);
     assert_snapshot!(help, @"
-    Explain a code such as TK0104, or a refusal such as stopped; without one, list them all
+    Explain an error code, such as TK0104
 
     Usage: treekeeper explain [CODE]...
 
@@ -333,7 +333,7 @@ fn the_help_of_explain() {
                  [default: list them all]
 
     Options:
-      -h, --help  Print help
+      -h, --help  Print help (see more with '--help')
 
     Examples:
       treekeeper explain TK0104            what a diagnostic means, and how to fix it

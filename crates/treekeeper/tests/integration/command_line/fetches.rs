@@ -87,5 +87,8 @@ fn who_lacks_the_deployed_commit_fetches_it() {
         @"cat-file fetch for-each-ref ls-remote ls-tree ls-tree"
     );
     assert_snapshot!(git_of(&scene, &other, &["sync"]), @"ls-remote");
-    assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"Nothing to change: 1 znode is as the files say.");
+    assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"
+    Nothing to change: 1 znode is as the files say.
+    Plan for commit <second short>:
+    ");
 }

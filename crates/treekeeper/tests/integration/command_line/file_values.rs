@@ -28,9 +28,13 @@ fn a_value_is_the_file_that_it_names() {
     assert!(scene.printed(&["plan"]).starts_with("Nothing to change"));
     // Only the file changes, and not the tree file.
     scene.commit("second", &files("<schema>\n  <b/>\n</schema>\n"));
-    assert_snapshot!(scene.printed(&["plan"]), @r"
+    assert_snapshot!(scene.printed(&["plan"]), @"
     ~ /shop
-        ~ schema = '<schema>\n  <a/>\n</schema>\n' -> '<schema>\n  <b/>\n</schema>\n'
+        ~ schema: 1 of 3 lines changed
+              1  <schema>
+            - 2    <a/>
+            + 2    <b/>
+              3  </schema>
           (1 unchanged)
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     ");

@@ -244,7 +244,7 @@ fn nothing_is_shown_raw_and_no_secret_at_all() {
 fn the_help_shows_examples() {
     let help = Treekeeper::offline().stdout(&["fmt", "-h"]);
     assert_snapshot!(help, @"
-    Format tree files: indents, spaces around signs, line ends; comments and values stay
+    Format tree files
 
     Usage: treekeeper fmt [OPTIONS] <PATH>...
 

@@ -7,61 +7,64 @@ use crate::support::treekeeper::Treekeeper;
 #[test]
 fn the_help_of_the_program() {
     assert_snapshot!(Treekeeper::offline().stdout(&["--help"]), @"
-    GitOps for Apache ZooKeeper: keeps the tree of a cluster equal to tree files in git
+    GitOps for Apache ZooKeeper: keeps a cluster's znodes in sync with a git repository
 
     Usage: treekeeper <COMMAND>
 
-    Commands:
-      sync         Deploy the newest commit: make the live tree equal to its files, then set the version
-                   of /hosts
-      plan         Show what sync would do, per znode and property
-      apply        Apply a plan that `plan --out` saved: exactly its operations, and only if nothing has
-                   changed since
-      blame        Show where a znode or property comes from: file and line, the commit that wrote it,
-                   and whether the live tree has it
-      status       Show the state of the cluster in one sentence, then versions, drift, hosts and the
-                   lock
-      diff         Show drift: how the live tree differs from the deployed commit, and when and in which
-                   transaction it was changed
-      capture      Write drift into the working copy of a clone, so that it can be committed
-      serve        Follow the branch until Ctrl-C: deploy each new commit, report or revert drift
-      hosts        Show the hosts: versions, who is missing since when, and the rollout
-      activity     Show the last 500 things that `treekeeper serve` did or heard: syncs, refusals,
-                   drift, orders, webhooks
-      audit        Show the audit log, newest first: the last 1,000 stops, resumes, pauses, rollbacks,
-                   overrides and other actions
-      token        Make tokens: who may use `treekeeper serve`, and for what
-      agent        Run on a host: deploy the version that /hosts names, and report it
-      monitor      Say in one line whether this host, or all of them, run what they should: for Nagios
-                   and its kind
-      stop         ALL STOP: set the version of /hosts to None, so that no host deploys and no sync runs
-      resume       End a stop or a pause: put a version back
-      pause        Set the version of /hosts to False: hosts hold; the next sync does not wait for hosts
-                   to converge, and ends the pause
-      history      Show the last deployments, heals and edits, newest first
-      rollback     Go back to an earlier commit and stay there: the cluster is pinned until `unpin`
-      restore      Put back the znodes that a sync, heal or edit overwrote and backed up
-      unpin        Lift a pin: the next sync deploys the newest commit again
-      lock         Show the cluster lock, and remove a holder that hangs
-      validate     Check tree files offline, and report every error
-      fmt          Format tree files: indents, spaces around signs, line ends; comments and values stay
-      parse        Print a parsed tree file as JSON
-      tree         Print the live tree, ephemeral znodes included
-      export       Print the live tree as a tree file, or write it into a directory
-      import       Import one tree file at a path, with the same planner, lock and transactions as sync
-      get          Print a znode's properties as JSON, or one property, links followed
-      set          Set properties of a znode, and leave the others; or replace its data
-      ln           Set a symbolic link: TARGET is where it leads, SOURCE the path of the link
-      resolve      Print the real path, symbolic links resolved
-      doctor       Check everything that a sync needs, and print a fix for whatever fails
-      demo         Show in twenty seconds what treekeeper does, on an in-memory ZooKeeper of its own
-      dev-server   Serve an in-memory ZooKeeper, for development and CI: never for production
-      explain      Explain a code such as TK0104, or a refusal such as stopped; without one, list them
-                   all
-      config       Show or check the configuration, or print an example
+    Get started:
+      init         Create a repository from a live cluster
+      demo         Watch a short tour on an in-memory ZooKeeper
+      doctor       Check the servers, permissions and repository
+      config       Show or check the machine configuration
+      explain      Explain an error code, such as TK0104
+
+    Deploy:
+      plan         Preview the changes that a sync would make
+      sync         Deploy the newest commit to the cluster
+      apply        Apply a plan that `plan --out` saved
+
+    Inspect:
+      status       Show the deployed commit, drift, hosts and the lock
+      diff         Show drift: how the live tree differs from git
+      history      List past deployments, heals and edits
+      hosts        List the hosts and their versions; drain or remove one
+      blame        Show the file, line and commit behind a znode
+      ls           List the children of a znode
+      tree         Print a live subtree with its data
+      activity     Show the recent events of `treekeeper serve`
+      audit        Show who stopped, paused, rolled back or overrode what
+
+    Incidents:
+      stop         Block all syncs and host deploys (ALL STOP)
+      pause        Hold host deploys, automatic syncs or self-healing
+      resume       End a stop or a pause
+      rollback     Deploy an earlier commit, and pin the cluster to it
+      unpin        Let syncs deploy the newest commit again after a rollback
+      restore      Restore znodes from the backup of an operation
+      lock         Show or break the cluster lock
+
+    Run as a service:
+      serve        Deploy every push, watch for drift, and serve the dashboard
+      agent        Deploy each new version on this host
+      monitor      Run a Nagios-style health check of this host or the cluster
+      token        Create tokens for the API and the dashboard
+
+    Files:
+      validate     Check a repository's files without a cluster
+      fmt          Format tree files
+      capture      Copy drift into a clone, so that you can commit it
+      export       Write a live subtree to files
+
+    Low level:
+      get          Print the data or one property of a znode
+      set          Write the data or properties of a znode
+      import       Load one tree file into the cluster, without git
+      ln           Create a symbolic link between znodes
+      resolve      Print the path that a symbolic link leads to
+      parse        Print a tree file as JSON
+      dev-server   Run an in-memory ZooKeeper for development and CI
       completions  Print a completion script for a shell
-      man          Write manual pages
-      help         Print this message or the help of the given subcommand(s)
+      man          Write the manual pages
 
     Options:
       -h, --help     Print help
@@ -77,7 +80,7 @@ fn the_help_of_the_program() {
 #[test]
 fn the_help_of_sync() {
     assert_snapshot!(Treekeeper::offline().stdout(&["sync", "--help"]), @"
-    Deploy the newest commit: make the live tree equal to its files, then set the version of /hosts
+    Deploy the newest commit to the cluster
 
     With --server the leading daemon runs it, and --revision and every override need the role admin.
 
@@ -241,7 +244,7 @@ fn the_options_of_every_command_are_shown_once() {
 #[test]
 fn the_help_of_demo() {
     assert_snapshot!(Treekeeper::offline().stdout(&["demo", "--help"]), @"
-    Show in twenty seconds what treekeeper does, on an in-memory ZooKeeper of its own
+    Watch a short tour on an in-memory ZooKeeper
 
     Needs only git. Runs treekeeper's own commands on a temporary git repository and ZooKeeper, beside
     the agents of two hosts: syncs, plans, a canary, a slow host, a deploy that fails and stops the
@@ -273,7 +276,9 @@ fn the_help_of_demo() {
 #[test]
 fn the_help_of_dev_server() {
     assert_snapshot!(Treekeeper::offline().stdout(&["dev-server", "--help"]), @"
-    Serve an in-memory ZooKeeper, for development and CI: never for production
+    Run an in-memory ZooKeeper for development and CI
+
+    Never use it in production.
 
     Runs in the foreground until Ctrl-C or SIGTERM, then exits with 0. Any ZooKeeper client can use it:
     it speaks the protocol of ZooKeeper 3.8, or does as ClickHouse Keeper (--dialect), without TLS, SASL

@@ -44,9 +44,9 @@ fn no_repository_at_all() {
     let scene = Scene::new();
     let treekeeper = crate::support::treekeeper::Treekeeper::without_repository(&scene.connect);
     let output = treekeeper.run(&["sync"]).expect(64);
-    assert_snapshot!(output.stderr, @r"
-    error[TK1110]: which repository?
-    hint: give --url GIT_URL, or set `url` in [git] of treekeeper.toml
+    assert_snapshot!(output.stderr, @"
+    error[TK1110]: no repository is configured
+    hint: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }
 
@@ -137,6 +137,7 @@ fn a_history_that_was_rewritten() {
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    Plan for commit <third short>:
     note: 1 znode would be backed up first, since git cannot give the data back
     A sync would be refused now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>

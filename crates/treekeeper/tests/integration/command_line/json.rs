@@ -87,6 +87,9 @@ const STORY: &[(&str, i32, &str)] = &[
     ("lock-show", 0, "lock show"),
     ("error", 1, "lock break nobody"),
     ("tree", 0, "tree"),
+    ("ls", 0, "ls /a"),
+    ("error", 1, "ls /nowhere"),
+    ("init", 0, "init --yes adopted"),
     ("get", 0, "get /a"),
     ("get", 0, "get /a n"),
     ("error", 1, "get /nowhere"),
@@ -162,10 +165,8 @@ fn every_command_prints_one_object_of_its_schema() {
 #[test]
 fn no_command_is_without_a_schema() {
     let help = Treekeeper::offline().stdout(&["--help"]);
-    let commands = help.split("Commands:\n").nth(1).unwrap();
-    let commands = commands.split("\n\n").next().unwrap().lines();
-    let named = commands.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
-    let named: BTreeSet<&str> = named.filter_map(|line| line.split_whitespace().next()).collect();
+    let named = super::reference::listed(&help);
+    let named: BTreeSet<&str> = named.iter().map(String::as_str).collect();
     let checked = STORY.iter().filter_map(|(_, _, line)| line.split(' ').next());
     let checked: BTreeSet<&str> = checked.chain(["dev-server", "help"]).collect();
     let missing: Vec<_> = named.difference(&checked).collect();

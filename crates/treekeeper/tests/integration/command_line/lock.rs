@@ -398,7 +398,7 @@ fn the_help_of_lock_break() {
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");
     assert_snapshot!(first_lines(&Treekeeper::offline().stdout(&["lock", "--help"])), @"
-    Show the cluster lock, and remove a holder that hangs
+    Show or break the cluster lock
 
     Usage: treekeeper lock <COMMAND>
 

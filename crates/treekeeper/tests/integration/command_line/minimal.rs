@@ -70,7 +70,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     INFO Importing a.zk (dry run, no action taken)
     ");
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.both(&plan), @r"
+    assert_snapshot!(scene.both(&plan), @"
     + /a
         + far => /b n
         + link -> /b
@@ -81,6 +81,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     + /b
         + n = 3
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
+    Plan for commit <first short>:
     ");
     assert_eq!(scene.freeze(), before);
 }
@@ -309,6 +310,7 @@ fn drift_stays_until_it_is_repaired() {
         + n = 2
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    Plan for commit <first short>:
     note: 2 znodes would be backed up first, since git cannot give the data back
     hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
     ");

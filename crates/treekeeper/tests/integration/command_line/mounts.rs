@@ -74,7 +74,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     scene.commit("second", &files(&changed));
     assert_snapshot!(scene.printed(&["plan"]), @r#"
     ~ /configs/shop/schema.xml
-        ~ string_value: 1 of 5 lines changed
+        ~ text: 1 of 5 lines changed
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
@@ -90,7 +90,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     assert_snapshot!(shown, @r#"
     <second short>, deployed by MACHINE at TIME (sync)
     ~ /configs/shop/schema.xml
-        ~ string_value: 1 of 5 lines changed
+        ~ text: 1 of 5 lines changed
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
@@ -110,7 +110,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     ~ /configs/shop/params.json
         ~ string_value = '{"b":1,"a":2}' -> '{ "b": 1,\n  "a": 2 }\n'
     ~ /configs/shop/schema.xml
-        ~ string_value: 1 of 5 lines changed
+        ~ text: 1 of 5 lines changed
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
@@ -354,7 +354,9 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
     commit("second", "server:\n  port: 9090\n");
     assert_snapshot!(scene.printed(&["plan"]), @"
     ~ /config/application/server/port
-        ~ string_value = '8080' -> '9090'
+        ~ text: 1 line changed
+            - 1  8080
+            + 1  9090
     - /config/application/hosts[0]
     - /config/application/hosts[1]
     - /config/application/server/ratio

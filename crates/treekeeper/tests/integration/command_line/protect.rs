@@ -30,6 +30,7 @@ fn what_the_configuration_protects_is_not_deleted() {
     - /tmp/x
     ! /roles/web must not be deleted: it is protected by /roles/* in [delete] of the configuration
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). It cannot be applied.
+    Plan for commit <less short>:
     A sync would be refused now:
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the configuration
     hint: remove the glob from `protect` in [delete] of this machine's configuration (`--allow-delete` does not lift it)
@@ -99,13 +100,13 @@ fn settings_of_the_repository_that_hold_anything_else() {
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`, `ownership`
-    hint: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     ");
     assert_snapshot!(refused("[delete]\nprotect = ['roles/**']\n"), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob begins with a slash, such as /roles/**
-    hint: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     "#);
     scene.configure("[delete]\nprotect = ['/a//b']\n");
     assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the configuration: "/a//b" in `protect`: there is nothing between two slashes, or after the last one"#);

@@ -13,10 +13,13 @@ use crate::support::treekeeper::Treekeeper;
 
 /// Returns the names of the commands that a help text lists.
 pub fn listed(help: &str) -> Vec<String> {
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    // Continued lines are indented more.
-    lines
-        .take_while(|line| !line.is_empty())
+    let is_group = |part: &&str| {
+        let title = part.lines().next().unwrap_or_default();
+        title == "Commands:" || (help.contains("Get started:") && title.ends_with(':') && title != "Options:")
+    };
+    help.split("\n\n")
+        .filter(is_group)
+        .flat_map(str::lines)
         .filter(|line| line.starts_with("  ") && !line.starts_with("   "))
         .filter_map(|line| line.split_whitespace().next())
         .filter(|name| *name != "help")

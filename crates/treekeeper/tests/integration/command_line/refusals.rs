@@ -101,6 +101,7 @@ fn all_stop() {
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    Plan for commit <next short>:
     A sync would be refused now:
       - [TK1001] the cluster is stopped since TIME, by a host or by hand
     hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
@@ -232,6 +233,7 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    Plan for commit <next short>:
     A sync would be refused now:
       - [TK1002] host alpha has not converged (no version -> <first>)
       - [TK1002] host gamma has not converged (7 -> <first>)

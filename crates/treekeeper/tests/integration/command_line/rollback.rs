@@ -262,13 +262,14 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
             "{arguments:?}"
         );
     }
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/new
         + password = •••
     - /a/old
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    Plan for commit <second short>:
     A sync would be refused now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
     hint: ask whoever pinned it; `treekeeper unpin` lifts it, and the next sync then deploys the newest commit

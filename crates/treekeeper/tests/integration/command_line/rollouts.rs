@@ -77,7 +77,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1018]: no canary is there: web-1
-    hint: start the agent of one, or name others as `canary` in [hosts]; `treekeeper sync --force` deploys on all hosts at once
+    hint: start the agent of one, or name others as `canary` in [hosts]; `treekeeper sync --force` syncs anyway, but hosts still wait for a known canary until it is back or drained
     ");
 }
 

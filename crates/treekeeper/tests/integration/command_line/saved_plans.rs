@@ -83,6 +83,7 @@ fn plan_says_where_it_saved_and_what_for() {
     let run = |arguments: &[&str], status| scene.both(&scene.treekeeper.run(arguments).expect(status));
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
     Nothing to change: 4 znodes are as the files say.
+    Plan for commit <first short>:
     Saved: `treekeeper apply plan.json` applies exactly this, if nothing moves until then.
     ");
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -93,6 +94,7 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
+    Plan for commit <second short>:
     Saved: `treekeeper apply plan.json` applies exactly this, if nothing moves until then.
     ");
     scene.treekeeper.run(&["stop"]).expect(0);
@@ -103,6 +105,7 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
+    Plan for commit <second short>:
     A sync would be refused now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
     hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it

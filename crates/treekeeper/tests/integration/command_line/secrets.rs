@@ -153,7 +153,8 @@ fn assert_file_is_silent(scene: &Scene, name: &str) {
 
 /// The commands whose purpose is printing what they read, or that never read a tree.
 const PRINT_DATA: [&str; 7] = ["parse", "tree", "export", "get", "fmt", "resolve", "ln"];
-const MEET_NO_SECRET: [&str; 14] = [
+const MEET_NO_SECRET: [&str; 15] = [
+    "ls",
     "activity",
     "agent",
     "hosts",
@@ -170,23 +171,17 @@ const MEET_NO_SECRET: [&str; 14] = [
     "help",
 ];
 /// The commands that are tested here.
-const LOOKED_AT: [&str; 19] = [
-    "audit", "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate", "import",
-    "set", "blame", "diff", "doctor", "config", "serve", "restore", "capture",
+const LOOKED_AT: [&str; 20] = [
+    "init", "audit", "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate",
+    "import", "set", "blame", "diff", "doctor", "config", "serve", "restore", "capture",
 ];
 
 #[test]
 fn no_command_is_forgotten_here() {
     let help = Treekeeper::offline().stdout(&["--help"]);
-    let (_, commands) = help.split_once("Commands:\n").unwrap();
-    let (commands, _) = commands.split_once("\n\n").unwrap();
-    // Continued lines are indented further.
-    let names = commands
-        .lines()
-        .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
-        .filter(|name| !name.is_empty());
+    let names = super::reference::listed(&help);
     let known = [&PRINT_DATA[..], &MEET_NO_SECRET, &LOOKED_AT].concat();
-    for name in names {
+    for name in names.iter().map(String::as_str) {
         assert!(
             known.contains(&name),
             "does `{name}` print secrets? run it in a test here with the canary, and list it"

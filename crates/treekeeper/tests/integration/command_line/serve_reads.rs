@@ -159,3 +159,29 @@ fn a_question_without_an_answer_says_why() {
     "#);
     check("serve-status", &get(&address, "/api/v1/status").1, "status");
 }
+
+#[test]
+fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
+    let desk = Desk::new();
+    let (_daemon, address) = serving(&desk);
+    let mount = "[[mount]]\nat = '/files'\nfrom = 'files'\nlayout = 'files'\n";
+    desk.repository.commit(&[
+        ("app.zk", TREE),
+        ("treekeeper.toml", mount),
+        ("files/a.properties", "port=1\npassword=canary\n"),
+    ]);
+    desk.treekeeper.run(&["sync"]).expect(0);
+    desk.session
+        .set("/files/a.properties", b"port=<2>\npassword=canary\n");
+    let [data, sides] =
+        ["data", "files"].map(|tab| get(&address, &format!("/tree?path=/files/a.properties&tab={tab}")).1);
+    assert!(
+        data.contains(r#"<li value="2"><span class="key">password=</span>"#),
+        "{data}"
+    );
+    assert!(
+        sides.contains("<del>port=1</del>") && sides.contains("<ins>port=&#60;2&#62;</ins>"),
+        "{sides}"
+    );
+    assert!(!data.contains("canary") && !sides.contains("canary"));
+}

@@ -49,7 +49,9 @@ fn znodes_of_applications_are_neither_written_nor_reported() {
     assert_snapshot!(scene.printed(&["plan"]), @"
     Changes of this commit:
     ~ /configs/a/config
-        ~ string_value = '1' -> '2'
+        ~ text: 1 line changed
+            - 1  1
+            + 1  2
     Drift since the last sync:
     - /configs/b/other
     = /configs/b stays: it holds an application's znodes
@@ -142,6 +144,6 @@ fn ten_thousand_globs_are_taken_and_wrong_ones_are_named() {
     assert!(last_lines(&globs(10_001)).contains("[ownership] has 10001 globs; the limit is 10000"));
     assert_snapshot!(last_lines("[ownership]\ncreate_only = [\"configs\"]\n"), @r#"
     error[TK1110]: treekeeper.toml:6 in commit <wrong short>: "configs" in `create_only` of [ownership]: a glob begins with a slash, such as /roles/**
-    hint: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     "#);
 }

@@ -89,6 +89,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     ");
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&plan.stderr), @r"
+    Plan for commit <next short>:
     A sync would be refused now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full

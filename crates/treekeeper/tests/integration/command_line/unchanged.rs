@@ -71,6 +71,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     let plan = scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(0));
     assert_snapshot!(plan, @r#"
     Nothing to change: 1 znode is as the files say.
+    Plan for commit <readme short>:
     The tree of <readme short> is that of <first short>, which is deployed: the version stays there (bump = "tree").
     "#);
     let json: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");

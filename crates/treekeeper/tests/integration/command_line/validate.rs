@@ -103,14 +103,8 @@ fn validate_reads_files_and_directories() {
     "#);
     assert_eq!(output.stderr, "");
     assert_snapshot!(treekeeper.run(&["validate", "absent.zk"]).expect(1).stderr, @"error[TK1209]: couldn't stat absent.zk: No such file or directory (os error 2)");
-    assert_snapshot!(treekeeper.run(&["validate"]).expect(64).stderr, @r"
-    error: the following required arguments were not provided:
-      <PATH>...
-
-    Usage: treekeeper validate <PATH>...
-
-    For more information, try '--help'.
-    ");
+    let said = treekeeper.run(&["validate"]).expect(1).stderr;
+    assert!(said.contains("there is no tree file in ."), "{said}");
 }
 
 #[test]
@@ -194,20 +188,20 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
 fn the_help_of_validate() {
     let help = Treekeeper::offline().stdout(&["validate", "-h"]);
     assert_snapshot!(help, @"
-    Check tree files offline, and report every error
+    Check a repository's files without a cluster
 
-    Usage: treekeeper validate [OPTIONS] <PATH>...
+    Usage: treekeeper validate [OPTIONS] [PATH]...
 
     Arguments:
-      <PATH>...  Tree files and the repository's treekeeper.toml, or their directory; of several, each
-                 is a layer over those before it
+      [PATH]...  Tree files and the repository's treekeeper.toml, or their directory; of several, each
+                 is a layer over those before it [default: .]
 
     Options:
           --format <FORMAT>  How to report [default: text] [possible values: text, json, sarif]
       -h, --help             Print help (see more with '--help')
 
     Examples:
-      treekeeper validate trees                   for people and pre-commit hooks
+      treekeeper validate                         check the current directory
       treekeeper validate --format sarif trees    for code hosts that show errors beside the lines
 
     Exit codes: 0 nothing is wrong, apart from warnings, 1 something is; `treekeeper explain CODE`
@@ -270,7 +264,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     2 | protect = ['/a', 'roles/**']
       |                  ^^^^^^^^^^
-      = help: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
     error: the tree files have 1 error
     "#);
@@ -280,7 +274,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     2 | zookeeper = 'evil:2181'
       | ^^^^^^^^^
-      = help: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
     error: the tree files have 1 error
     ");
@@ -290,7 +284,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     1 | [delete
       |        ^
-      = help: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
     error: the tree files have 1 error
     ");

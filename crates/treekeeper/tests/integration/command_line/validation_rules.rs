@@ -213,7 +213,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     scene.commit("no glob", &[("treekeeper.toml", &settings)]);
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob begins with a slash, such as /roles/**
-    hint: in the repository this file holds [[mount]], [[validate]], [ownership] and `protect` of [delete], and nothing else; the rest belongs into the configuration of the machine that syncs
+    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
     let files = |text| {
@@ -249,6 +249,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     assert_eq!(scene.session.text("/configs/a.xml"), "<config><unclosed");
     scene.commit("second", &files("a: 1\na: 2"));
     assert_snapshot!(scene.said(&["plan"]), @"
+    Plan for commit <second short>:
     warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
     warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
     ");

@@ -1,0 +1,160 @@
+//! The layout of a new repository: where each subtree goes, the repository file and the README.
+
+use std::collections::BTreeSet;
+use std::fmt::Write;
+
+use super::root::{Adopted, Form};
+use super::systems::System;
+use crate::model::{Layout, SharedBytes, printable};
+
+/// The git attributes that keep the bytes of a file as they are.
+pub const ATTRIBUTES: &str = "-text -filter -ident -working-tree-encoding";
+/// The longest name that is made for a file, without its ending.
+const NAME_CHARACTERS_MAX: usize = 100;
+
+/// The contents of a new repository.
+#[derive(Clone, Debug, Default)]
+pub struct Repository {
+    /// The text of `treekeeper.toml`.
+    pub settings: String,
+    /// The part of the README that lists the subtrees.
+    pub readme: String,
+    /// For each subtree, its file or directory; empty if it has no files.
+    pub places: Vec<String>,
+    /// The directories that hold mounted files. None is mounted itself, so each can have a `.gitattributes`.
+    pub directories: BTreeSet<&'static str>,
+    /// The files of all subtrees, by their paths in the repository.
+    pub files: Vec<(String, SharedBytes)>,
+}
+
+/// Returns the repository of these subtrees.
+pub fn repository(roots: &[Adopted]) -> Repository {
+    let mut made = Repository::default();
+    let mut taken = BTreeSet::new();
+    for root in roots {
+        if root.files.is_empty() {
+            made.places.push(String::new());
+            continue;
+        }
+        let place = place(root, &mut taken);
+        made.directories.extend(directory(root));
+        made.files
+            .extend(root.files.iter().map(|(name, data)| match name.as_str() {
+                "" => (place.clone(), data.clone()),
+                name => (format!("{place}/{name}"), data.clone()),
+            }));
+        made.places.push(place);
+    }
+    made.settings = settings(roots, &made.places);
+    made.readme = readme(roots, &made.places);
+    made
+}
+
+fn directory(root: &Adopted) -> Option<&'static str> {
+    match (root.form, root.system) {
+        (Form::TreeFile, _) => None,
+        (Form::Mount(_), System::Other) => Some("znodes"),
+        (Form::Mount(_), system) => Some(system.into_str()),
+    }
+}
+
+/// Returns a place that no other subtree has, also on a file system that ignores case.
+fn place(root: &Adopted, taken: &mut BTreeSet<String>) -> String {
+    let plain = |(at, character): (usize, char)| match character {
+        '.' if at > 0 => character,
+        _ if character.is_ascii_alphanumeric() || "_-,".contains(character) => character,
+        _ => '_',
+    };
+    let name: String = root
+        .path
+        .name()
+        .chars()
+        .take(NAME_CHARACTERS_MAX)
+        .enumerate()
+        .map(plain)
+        .collect();
+    let above = directory(root)
+        .map(|directory| format!("{directory}/"))
+        .unwrap_or_default();
+    let ending = match root.form {
+        Form::TreeFile => ".zk",
+        Form::Mount(Layout::Leaves) => ".yaml",
+        Form::Mount(Layout::Files) => "",
+    };
+    let mut place = format!("{above}{name}{ending}");
+    let mut number = 1;
+    while !taken.insert(place.to_lowercase()) {
+        number += 1;
+        place = format!("{above}{name}-{number}{ending}");
+    }
+    place
+}
+
+/// Returns a TOML string. JSON's escapes are valid TOML, and no path has a control character.
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
+// Writing to a String cannot fail.
+fn settings(roots: &[Adopted], places: &[String]) -> String {
+    let mut text = "# The repository file: which files become which znodes, and the rules for them.\n\
+                    # Servers and credentials belong in the machine configuration.\n"
+        .to_owned();
+    for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
+        if let Form::Mount(layout) = root.form {
+            let (at, from, layout) = (
+                quoted(root.path.as_str()),
+                quoted(place),
+                quoted(layout.into_str()),
+            );
+            let _ = write!(text, "\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n");
+        }
+    }
+    let (mut ignore, mut create_only) = (String::new(), String::new());
+    for root in roots {
+        for ignored in &root.ignored {
+            let _ = writeln!(
+                ignore,
+                "  {},  # {}",
+                quoted(&ignored.path),
+                printable(&ignored.reason)
+            );
+        }
+        for secret in &root.secrets {
+            let _ = writeln!(ignore, "  {},  # contains a secret", quoted(secret.as_str()));
+        }
+        for glob in &root.create_only {
+            let _ = writeln!(create_only, "  {},", quoted(glob));
+        }
+    }
+    if !ignore.is_empty() {
+        let _ = write!(
+            text,
+            "\n[ownership]\n# Never read, written or deleted.\nignore = [\n{ignore}]\n"
+        );
+    }
+    if !create_only.is_empty() {
+        let about =
+            "Created if missing, then left to Solr's Schema API. Remove these to change schemas in git.";
+        let _ = write!(text, "# {about}\ncreate_only = [\n{create_only}]\n");
+    }
+    for (glob, format) in roots.iter().flat_map(|root| &root.validate) {
+        let _ = write!(
+            text,
+            "\n[[validate]]\npaths = [{}]\nformat = \"{format}\"\n",
+            quoted(glob)
+        );
+    }
+    text
+}
+
+fn readme(roots: &[Adopted], places: &[String]) -> String {
+    let mut text = "# ZooKeeper configuration\n\ntreekeeper syncs these files to ZooKeeper.\n\
+                    `treekeeper.toml` maps them to znodes, and lists the znodes that are left to applications.\n\n"
+        .to_owned();
+    for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
+        // An indented block shows any name as text.
+        let _ = writeln!(text, "    {place} -> {}", printable(root.path.as_str()));
+    }
+    text
+}

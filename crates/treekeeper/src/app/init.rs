@@ -1,0 +1,234 @@
+//! `init`: reads a cluster, and writes the repository that describes it.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures_util::stream::{self, StreamExt};
+use treekeeper_core::adoption::{
+    ATTRIBUTES, Adopted, Form, Repository, Skipped, Survey, System, adopt, needs_listing,
+};
+use treekeeper_core::code::Code;
+use treekeeper_core::layer::Rules;
+use treekeeper_core::model::{Layout, LiveNode, SharedBytes, Tree, ZnodePath, printable};
+use treekeeper_core::operation::Scope;
+use treekeeper_core::treefile::SourceFile;
+
+use super::file_error::FileError;
+use super::problem::Problem;
+use crate::engine::{self, Updates};
+use crate::git::{self, SETTINGS_FILE};
+use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
+
+/// How many top-level znodes are listed at once.
+const LISTINGS_MAX: usize = 64;
+
+/// The end of the README.
+const NEXT_STEPS: &str = "
+To make a change:
+
+1. Edit a file, and preview the result with `treekeeper plan --worktree`.
+2. Commit and push it.
+3. Run `treekeeper sync`, unless `treekeeper serve` follows the branch.
+";
+
+/// What a cluster holds.
+#[derive(Debug, Default)]
+pub struct Found {
+    pub roots: Vec<Adopted>,
+    pub skipped: Vec<Skipped>,
+    /// The names of the top-level znodes.
+    pub tops: Vec<String>,
+}
+
+/// Reads everything but known runtime state, and turns it into files.
+///
+/// # Errors
+/// A root that may not be listed, a lost session.
+pub async fn inspect(session: &Session, rules: &Rules, updates: &Updates) -> Result<Found, Problem> {
+    let tops = zk::top_level(session).await?;
+    let list = async |name: &String| match needs_listing(name, &tops) {
+        true => zk::child_names(session, &ZnodePath::root().join(name)).await,
+        false => Ok(Vec::new()),
+    };
+    let listed: Vec<_> = stream::iter(&tops)
+        .map(list)
+        .buffered(LISTINGS_MAX)
+        .collect()
+        .await;
+    let mut survey = Survey::default();
+    for (name, children) in tops.iter().zip(listed) {
+        match children {
+            Err(ZkError::NoNode(_)) => {}
+            Err(ZkError::Denied { .. }) => {
+                let path = ZnodePath::root().join(name);
+                survey
+                    .skipped
+                    .push(Skipped::new(&path, "its ACL does not allow reading it"));
+            }
+            children => survey.add(name, &tops, &children?),
+        }
+    }
+    let scope = Scope::new(
+        survey.roots.iter().map(|(path, _)| path.clone()).collect(),
+        Vec::new(),
+    );
+    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
+    let mut tree = updates.while_reading(session, reading).await?;
+    let (mut roots, mut skipped) = (Vec::new(), survey.skipped);
+    for (path, system) in &survey.roots {
+        match adopt(&mut tree, path, *system, rules) {
+            Ok(root) => roots.push(root),
+            Err(reason) => skipped.push(reason),
+        }
+    }
+    skipped.sort_by(|left, right| left.path.cmp(&right.path));
+    Ok(Found { roots, skipped, tops })
+}
+
+/// Returns a small subtree to start with, under a name that is not among `tops`.
+pub fn example(tops: &[String]) -> Adopted {
+    let mut name = "example".to_owned();
+    while tops.contains(&name) {
+        name.push('_');
+    }
+    let path = ZnodePath::root().join(&name);
+    Adopted {
+        validate: vec![(format!("/{name}/**/*.yaml"), "yaml")],
+        path,
+        system: System::Other,
+        form: Form::Mount(Layout::Files),
+        znodes: 2,
+        files: vec![("settings.yaml".to_owned(), bytes("greeting: Hello\nthreads: 2\n"))],
+        ignored: Vec::new(),
+        secrets: Vec::new(),
+        create_only: Vec::new(),
+    }
+}
+
+fn bytes(text: &str) -> SharedBytes {
+    text.as_bytes().to_vec().into()
+}
+
+/// Refuses a directory that is a treekeeper repository already.
+///
+/// # Errors
+/// It has a repository file or tree files, or it is not a directory.
+pub fn check_is_new(directory: &Path) -> Result<(), Problem> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.map_err(|error| FileError::reading(directory, error))?,
+    };
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    match names.find(|name| name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes())) {
+        Some(name) => {
+            let file = printable(&directory.join(name).to_string_lossy()).into_owned();
+            Err(Problem::error(format!(
+                "this is a treekeeper repository: {file} already exists; nothing was written"
+            ))
+            .with_code(Code::FILE_SYSTEM)
+            .with_hint("name a new directory, or add a subtree with `treekeeper export`"))
+        }
+        None => Ok(()),
+    }
+}
+
+fn exists(path: &Path) -> Problem {
+    Problem::error(format!(
+        "{} already exists; nothing was written",
+        printable(&path.to_string_lossy())
+    ))
+    .with_code(Code::FILE_SYSTEM)
+    .with_hint(
+        "init never overwrites a file: name a new directory, or add a subtree with `treekeeper export`",
+    )
+}
+
+/// Writes a repository into a directory, creates a git repository unless it is in one, and stages the files.
+///
+/// # Errors
+/// A file that exists or cannot be written, and then none is left; a failure of git.
+pub fn write(repository: &Repository, directory: &Path) -> Result<(), Problem> {
+    let settings = SourceFile {
+        name: SETTINGS_FILE.to_owned(),
+        bytes: repository.settings.clone().into_bytes(),
+    };
+    engine::repository_settings(&Arc::new(settings)).map_err(|fault| {
+        Problem::error(format!(
+            "the cluster does not fit into one repository file: {}",
+            fault.message
+        ))
+        .with_hint("adopt its subtrees one by one with `treekeeper export --layout`, or use a chroot")
+    })?;
+    let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
+    let mut own = vec![(SETTINGS_FILE.to_owned(), bytes(&repository.settings))];
+    own.extend((!is_there("README.md")).then(|| {
+        (
+            "README.md".to_owned(),
+            bytes(&format!("{}{NEXT_STEPS}", repository.readme)),
+        )
+    }));
+    let directories = repository.directories.iter();
+    if is_there(".gitattributes") {
+        own.extend(directories.map(|name| {
+            (
+                format!("{name}/.gitattributes"),
+                bytes(&format!("* {ATTRIBUTES}\n")),
+            )
+        }));
+    } else {
+        let text = format!(
+            "# Znodes get exactly the bytes of these files, so git must not convert them.\n* {ATTRIBUTES}\n"
+        );
+        let of_mounts: String = directories
+            .map(|name| format!("/{name}/** {ATTRIBUTES}\n"))
+            .collect();
+        let has_others = fs::read_dir(directory)
+            .is_ok_and(|mut all| all.any(|it| it.is_ok_and(|it| it.file_name() != ".git")));
+        own.push((
+            ".gitattributes".to_owned(),
+            bytes(if has_others { &of_mounts } else { &text }),
+        ));
+    }
+    let places = repository.places.iter().filter(|place| !place.is_empty());
+    let names: Vec<&str> = places
+        .chain(own.iter().map(|(name, _)| name))
+        .map(String::as_str)
+        .collect();
+    if let Some(name) = names.iter().find(|name| is_there(name)) {
+        return Err(exists(&directory.join(name)));
+    }
+    if let Err(error) = write_files(repository.files.iter().chain(&own), directory) {
+        // A part of a subtree would be synced as if it were all of it.
+        for path in names.iter().map(|name| directory.join(name)) {
+            let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
+        }
+        return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
+    }
+    git::stage(directory, &names).map_err(|error| {
+        Problem::error(format!("the files were written, but not staged: {error}"))
+            .with_hint("run `git init` and `git add --force .` in the directory")
+    })
+}
+
+fn write_files<'a>(
+    files: impl Iterator<Item = &'a (String, SharedBytes)>,
+    directory: &Path,
+) -> Result<(), FileError> {
+    let mut last = PathBuf::new();
+    for (name, data) in files {
+        let file = directory.join(name);
+        let above = file.parent().unwrap_or(directory);
+        if last != above {
+            fs::create_dir_all(above).map_err(|error| FileError::doing("create", above, error))?;
+            last = above.to_owned();
+        }
+        let created = OpenOptions::new().write(true).create_new(true).open(&file);
+        created
+            .and_then(|mut created| created.write_all(data))
+            .map_err(|error| FileError::writing(&file, error))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,55 @@
+//! `ls`: the children of a znode.
+
+use clap::Args;
+use schemars::JsonSchema;
+use serde::Serialize;
+use treekeeper_core::model::printable;
+use treekeeper_core::report::exit::Exit;
+
+use crate::app::Problem;
+use crate::app::inspect::children;
+use crate::app::session::on_session;
+use crate::app::znode_path::live_path;
+use crate::cli::global::Global;
+use crate::cli::reply;
+use crate::cli::runtime::block_on;
+use crate::cli::stdout::print_bytes;
+
+/// List the children of a znode
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// The znode
+    // The global `--path` already has the id `path`.
+    #[arg(id = "znode", value_name = "PATH", default_value = "/")]
+    path: String,
+}
+
+/// The children of a znode.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Listing<'a> {
+    path: &'a str,
+    /// Their names, sorted.
+    children: &'a [String],
+}
+
+/// Prints the names, one on each line.
+pub fn run(global: &Global, options: &ListArgs) -> Result<Exit, Problem> {
+    let connection = global.settings()?.connection()?;
+    let path = live_path(&options.path)?;
+    let names = block_on(on_session(&connection, async |session| {
+        children(session, &path).await
+    }))?;
+    if global.json {
+        reply::print_ok(Listing {
+            path: path.as_str(),
+            children: &names,
+        })?;
+    } else {
+        let lines: String = names
+            .iter()
+            .map(|name| printable(name).into_owned() + "\n")
+            .collect();
+        print_bytes(lines.as_bytes())?;
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,74 @@
+//! The tree beside a znode: its ancestors are expanded, and every other znode is a link that expands it.
+
+use futures_util::future::join_all;
+use treekeeper_core::model::ZnodePath;
+
+use crate::controller::{Answer, Question};
+use crate::server::Site;
+use crate::server::form::address;
+
+/// How many ancestors are expanded; each takes a listing.
+const LEVELS_MAX: usize = 6;
+/// How many siblings are shown before and after an expanded znode.
+const SIBLINGS_MAX: usize = 12;
+
+/// A link to a znode.
+pub(super) struct Link {
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) has_children: bool,
+}
+
+/// An expanded znode among its siblings.
+pub(super) struct Level {
+    pub(super) before: Vec<Link>,
+    pub(super) own: Link,
+    pub(super) after: Vec<Link>,
+    /// How many siblings are left out, and the page of their parent.
+    pub(super) more: (usize, String),
+}
+
+/// Returns the levels down to `path`; one that cannot be listed has no siblings.
+pub(super) async fn levels(site: &Site, path: &ZnodePath) -> Vec<Level> {
+    let upwards = std::iter::successors(Some(path.clone()), ZnodePath::parent);
+    let mut paths: Vec<_> = upwards.filter(|path| !path.is_root()).take(LEVELS_MAX).collect();
+    paths.reverse();
+    join_all(paths.iter().map(|path| level(site, path))).await
+}
+
+async fn level(site: &Site, path: &ZnodePath) -> Level {
+    let parent = path.parent().unwrap_or_else(ZnodePath::root);
+    let page_of = |path: &ZnodePath| address("/tree", &[("path", path.as_str())]);
+    let link = |name: &str, has_children| Link {
+        name: name.to_owned(),
+        address: page_of(&parent.join(name)),
+        has_children,
+    };
+    let listed = site
+        .reader()
+        .read(Question::Level(parent.clone(), String::new()))
+        .await;
+    let (siblings, total) = match listed.as_deref() {
+        Ok(Answer::Level(level)) => (&level.children[..], level.total),
+        _ => (&[][..], 1),
+    };
+    let place = siblings.partition_point(|it| it.name.as_str() < path.name());
+    let links = |from: usize, count: usize| -> Vec<Link> {
+        let others = siblings.iter().skip(from).filter(|it| it.name != path.name());
+        others
+            .take(count)
+            .map(|it| link(&it.name, it.children > 0))
+            .collect()
+    };
+    let before = links(place.saturating_sub(SIBLINGS_MAX), place.min(SIBLINGS_MAX));
+    let after = links(place, SIBLINGS_MAX);
+    Level {
+        more: (
+            total.saturating_sub(before.len() + after.len() + 1),
+            page_of(&parent),
+        ),
+        own: link(path.name(), true),
+        before,
+        after,
+    }
+}

@@ -1,0 +1,277 @@
+//! `init`: a live cluster becomes a repository whose first sync changes no znode.
+
+use std::fs;
+
+use insta::assert_snapshot;
+
+use super::scene::Scene;
+
+const SECRET: &str = "canary-4711";
+
+/// Creates znodes with their missing parents.
+fn fill(scene: &Scene, znodes: &[(&str, &str)]) {
+    for (path, data) in znodes {
+        for (end, _) in path.match_indices('/').skip(1) {
+            scene.session.create_if_absent(&path[..end], b"");
+        }
+        scene
+            .session
+            .create(path, data.replace("SECRET", SECRET).as_bytes());
+    }
+}
+
+fn init(scene: &Scene) -> String {
+    let output = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &["init", "--yes"])
+        .expect(0);
+    output
+        .stdout
+        .split("The files are staged")
+        .next()
+        .unwrap_or_default()
+        .to_owned()
+}
+
+/// Commits what is staged, syncs it, and fails if that changes a znode.
+fn expect_idle_sync(scene: &Scene) {
+    scene.repository.commit_index("adopted");
+    let before = scene.freeze_tree();
+    let output = scene.treekeeper.run(&["sync"]).expect(0);
+    assert!(!output.stderr.contains("warning"), "{}", output.stderr);
+    assert_eq!(scene.freeze_tree(), before);
+    assert!(!scene.repository.git(&["log", "--patch"]).contains(SECRET));
+}
+
+#[test]
+fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
+    let scene = Scene::new();
+    fill(
+        &scene,
+        &[
+            ("/configs/shop", "{\"trusted\":true}"),
+            ("/configs/shop/solrconfig.xml", "<config>\r\n</config>\r\n"),
+            ("/configs/shop/managed-schema.xml", "<schema/>"),
+            ("/configs/shop/params.json", "{}"),
+            ("/configs/shop/db.properties", "password=SECRET\n"),
+            ("/configs/shop/.gitignore", "*"),
+            ("/collections/shop/state.json", "{}"),
+            ("/live_nodes", ""),
+            (
+                "/security.json",
+                "{\"authentication\":{\"credentials\":{\"solr\":\"SECRET\"}}}",
+            ),
+            ("/clickhouse/tables/1/hits/replicas", ""),
+            ("/clickhouse/task_queue/ddl/query-0000000001", "x"),
+            ("/clickhouse/config/remote_servers", "<a/><b/>"),
+            ("/clickhouse/eu/hits/replicas/r1", "1"),
+            ("/clickhouse/eu/hits/log", ""),
+            ("/dubbo/config/dubbo/shop.configurators", "enabled: true\n"),
+            ("/dubbo/config/mapping/org.Shop/shop", "1"),
+            ("/dubbo/org.Shop/providers", ""),
+            ("/config/shop,prod/server/port", "8080"),
+            ("/config/shop,prod/db/password", "SECRET"),
+            ("/config/flag", "on"),
+            ("/services/shop", ""),
+            ("/app", "{ \"threads\": 3 }"),
+            ("/app/queue/item-0000000007", "work"),
+        ],
+    );
+    scene.session.create_ephemeral("/services/shop/1", b"{}");
+    let before = scene.freeze();
+    assert_snapshot!(init(&scene), @"
+    Managed:
+      /app                app.zk (tree file, 2 znodes)
+      /clickhouse/config  clickhouse/config (files, 2 znodes)
+      /clickhouse/eu      clickhouse/eu (files, 1 znode)
+      /config/flag        spring/flag (files, 1 znode)
+      /config/shop,prod   spring/shop,prod.yaml (leaves, 4 znodes)
+      /configs            solr/configs (files, 4 znodes)
+      /dubbo/config       dubbo/config (files, 3 znodes)
+
+    Left alone:
+      /clickhouse/tables             ClickHouse's runtime state
+      /clickhouse/task_queue         ClickHouse's runtime state
+      /collections                   Solr's runtime state
+      /dubbo/*                       Dubbo's registry (all but /dubbo/config)
+      /live_nodes                    Solr's runtime state
+      /services                      runtime state: ephemeral or sequential znodes
+      /app/queue/item-0*             sequential znodes
+      /clickhouse/eu/hits            ClickHouse's runtime state
+      /configs/*/configoverlay.json  written by Solr's APIs
+      /configs/*/params.json         written by Solr's APIs
+      /configs/*/_*.json             written by Solr's APIs
+      /configs/shop/.gitignore       git itself would read a file of this name
+      /dubbo/config/mapping          written by Dubbo's providers
+      /configs/*/managed-schema      only created: edits in git are not synced
+      /configs/*/managed-schema.xml  only created: edits in git are not synced
+
+    Left out because they contain secrets (see [ownership] in treekeeper.toml):
+      /config/shop,prod/db/password
+      /configs/shop/db.properties
+      /security.json
+    ");
+    assert_eq!(scene.freeze(), before);
+    assert_snapshot!(fs::read_to_string(scene.repository.path().join("treekeeper.toml")).unwrap(), @r#"
+    # The repository file: which files become which znodes, and the rules for them.
+    # Servers and credentials belong in the machine configuration.
+
+    [[mount]]
+    at = "/clickhouse/config"
+    from = "clickhouse/config"
+    layout = "files"
+
+    [[mount]]
+    at = "/clickhouse/eu"
+    from = "clickhouse/eu"
+    layout = "files"
+
+    [[mount]]
+    at = "/config/flag"
+    from = "spring/flag"
+    layout = "files"
+
+    [[mount]]
+    at = "/config/shop,prod"
+    from = "spring/shop,prod.yaml"
+    layout = "leaves"
+
+    [[mount]]
+    at = "/configs"
+    from = "solr/configs"
+    layout = "files"
+
+    [[mount]]
+    at = "/dubbo/config"
+    from = "dubbo/config"
+    layout = "files"
+
+    [ownership]
+    # Never read, written or deleted.
+    ignore = [
+      "/app/queue/item-0*",  # sequential znodes
+      "/clickhouse/eu/hits",  # ClickHouse's runtime state
+      "/config/shop,prod/db/password",  # contains a secret
+      "/configs/*/configoverlay.json",  # written by Solr's APIs
+      "/configs/*/params.json",  # written by Solr's APIs
+      "/configs/*/_*.json",  # written by Solr's APIs
+      "/configs/shop/.gitignore",  # git itself would read a file of this name
+      "/configs/shop/db.properties",  # contains a secret
+      "/dubbo/config/mapping",  # written by Dubbo's providers
+      "/security.json",  # contains a secret
+    ]
+    # Created if missing, then left to Solr's Schema API. Remove these to change schemas in git.
+    create_only = [
+      "/configs/*/managed-schema",
+      "/configs/*/managed-schema.xml",
+    ]
+
+    [[validate]]
+    paths = ["/clickhouse/config/**"]
+    format = "xml-fragment"
+
+    [[validate]]
+    paths = ["/configs/**/*.xml"]
+    format = "xml"
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.configurators"]
+    format = "yaml"
+    "#);
+    expect_idle_sync(&scene);
+    fill(
+        &scene,
+        &[
+            ("/configs/shop/configoverlay.json", "{}"),
+            ("/app/queue/item-0000000008", "more"),
+        ],
+    );
+    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+}
+
+#[test]
+fn chroots_and_files_that_exist_are_respected() {
+    let scene = Scene::new();
+    fill(
+        &scene,
+        &[
+            ("/solr/configs/shop/stopwords.txt", "a\r\nb\r\n"),
+            ("/solr/live_nodes", ""),
+            ("/kafka/brokers/ids", ""),
+            ("/kafka/controller_epoch", "1"),
+            ("/Notes", "one"),
+            ("/notes", "two"),
+            ("/app/s*", "password=SECRET"),
+            ("/app/sx", "1"),
+            ("/app/other", "2"),
+            ("/config/shop/hosts[0]", "https://ada:SECRET@example.com"),
+            ("/config/shop/hosts[1]", "b"),
+        ],
+    );
+    let own = [
+        ("README.md", "Ours\n"),
+        (".gitattributes", "* text=auto\n"),
+        (".gitignore", "*.txt\n"),
+    ];
+    for (name, text) in own {
+        fs::write(scene.repository.path().join(name), text).unwrap();
+    }
+    assert_snapshot!(init(&scene), @"
+    Managed:
+      /Notes         znodes/Notes (files, 1 znode)
+      /app           znodes/app (files, 2 znodes)
+      /config/shop   spring/shop.yaml (leaves, 2 znodes)
+      /notes         znodes/notes-2 (files, 1 znode)
+      /solr/configs  solr/configs (files, 3 znodes)
+
+    Left alone:
+      /kafka                              Kafka's runtime state
+      /solr/live_nodes                    Solr's runtime state
+      /solr/configs/*/configoverlay.json  written by Solr's APIs
+      /solr/configs/*/params.json         written by Solr's APIs
+      /solr/configs/*/_*.json             written by Solr's APIs
+      /solr/configs/*/managed-schema      only created: edits in git are not synced
+      /solr/configs/*/managed-schema.xml  only created: edits in git are not synced
+
+    Left out because they contain secrets (see [ownership] in treekeeper.toml):
+      /app/s*
+      /config/shop/hosts[0]
+    ");
+    for (name, text) in own {
+        assert_eq!(
+            fs::read_to_string(scene.repository.path().join(name)).unwrap(),
+            text
+        );
+    }
+    expect_idle_sync(&scene);
+    let again = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &["init"])
+        .expect(1);
+    assert!(
+        again.stderr.contains("already exists; nothing was written"),
+        "{}",
+        again.stderr
+    );
+}
+
+#[test]
+fn a_file_in_the_way_refuses_everything() {
+    let scene = Scene::new();
+    fill(&scene, &[("/a", "1"), ("/b", "2")]);
+    let directory = scene.repository.place("new");
+    fs::create_dir_all(directory.join("znodes")).unwrap();
+    fs::write(directory.join("znodes/b"), "mine").unwrap();
+    scene.treekeeper.run_in(&directory, &["init"]).expect(1);
+    assert_eq!(fs::read_to_string(directory.join("znodes/b")).unwrap(), "mine");
+    assert!(!directory.join("znodes/a").exists() && !directory.join("treekeeper.toml").exists());
+}
+
+#[test]
+fn an_empty_cluster_gets_an_example() {
+    let scene = Scene::new();
+    init(&scene);
+    scene.repository.commit_index("adopted");
+    scene.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(scene.treekeeper.stdout(&["ls", "/example"]), "settings.yaml\n");
+}

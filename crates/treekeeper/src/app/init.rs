@@ -207,7 +207,14 @@ pub fn write(repository: &Repository, directory: &Path) -> Result<(), Problem> {
         }
         return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
     }
-    git::stage(directory, &names).map_err(|error| {
+    let mut files: Vec<_> = repository
+        .files
+        .iter()
+        .chain(&own)
+        .map(|(name, data)| (name.as_str(), &data[..]))
+        .collect();
+    files.sort_unstable_by_key(|(name, _)| *name);
+    git::stage(directory, &files).map_err(|error| {
         Problem::error(format!("the files were written, but not staged: {error}"))
             .with_hint("run `git init` and `git add --force .` in the directory")
     })

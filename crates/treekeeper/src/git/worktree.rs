@@ -1,6 +1,6 @@
 //! The user's working tree: stages new files in it, and commits it to a temporary repository.
 //!
-//! Git runs with the user's own configuration here, so the result is what their `git add` would give.
+//! Git runs with the user's own configuration here, so a snapshot holds what their `git add` would.
 
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
@@ -12,8 +12,6 @@ use tempfile::TempDir;
 use super::clone::top_of_clone;
 use super::text::escape;
 
-/// Makes `git add` write one pack instead of a file for each object.
-const INTO_ONE_PACK: [&str; 4] = ["-c", "core.bigFileThreshold=1", "-c", "core.compression=1"];
 /// Variables that point git at another repository, as they are set in a hook.
 const LOCATIONS: [&str; 4] = [
     "GIT_DIR",
@@ -82,7 +80,7 @@ impl Snapshot {
             git.args(["-c", "core.splitIndex=false"]);
             git
         };
-        run(staging().args(INTO_ONE_PACK).args(["add", "--all"]))?;
+        run(staging().args(["add", "--all"]))?;
         let tree = run(staging().arg("write-tree"))?;
         let mut commit = git(&bare);
         commit.env("GIT_DIR", &bare).args([
@@ -122,30 +120,49 @@ fn copy_index(from: &Path, to: &Path) -> io::Result<()> {
         .set_modified(metadata.modified()?)
 }
 
-/// Stages these files and directories of `directory`, even ignored ones, after `git init` if it is in no clone.
+/// Stages files of `directory` with exactly these bytes, even ignored ones, after `git init` if it is in no clone.
+///
+/// `git add` would read each file again, which takes three times as long as writing them.
 ///
 /// # Errors
 /// A failure of git.
-pub fn stage(directory: &Path, names: &[&str]) -> Result<(), WorktreeError> {
-    if top_of_clone(&directory.canonicalize()?).is_none() {
-        let configured = run(git(directory).args(["config", "init.defaultBranch"]));
+pub fn stage(directory: &Path, files: &[(&str, &[u8])]) -> Result<(), WorktreeError> {
+    let directory = directory.canonicalize()?;
+    if top_of_clone(&directory).is_none() {
+        let configured = run(git(&directory).args(["config", "init.defaultBranch"]));
         let branch = configured.unwrap_or_else(|_| "main".to_owned());
-        run(git(directory).args(["init", "--quiet", "--initial-branch", &branch]))?;
+        run(git(&directory).args(["init", "--quiet", "--initial-branch", &branch]))?;
     }
-    // There may be more names than a command line takes.
-    let mut list = tempfile::tempfile()?;
-    list.write_all(names.join("\0").as_bytes())?;
-    list.rewind()?;
-    let mut add = git(directory);
-    add.args(INTO_ONE_PACK).stdin(list);
-    run(add.args([
-        "--literal-pathspecs",
-        "add",
-        "--force",
-        "--pathspec-from-file=-",
-        "--pathspec-file-nul",
-    ]))
+    let top = top_of_clone(&directory).unwrap_or(&directory);
+    let below = directory.strip_prefix(top).unwrap_or(Path::new(""));
+    let mut blobs = Vec::new();
+    for (_, data) in files {
+        write!(blobs, "blob\nmark :1\ndata {}\n", data.len())?;
+        blobs.extend_from_slice(data);
+        blobs.extend_from_slice(b"\nget-mark :1\n");
+    }
+    // Without this, glibc returns zlib's buffers to the kernel after every blob.
+    let ids = run(git(top)
+        .env("MALLOC_TRIM_THRESHOLD_", "16777216")
+        .args(["fast-import", "--quiet", "--depth=0"])
+        .stdin(as_file(&blobs)?))?;
+    let mut entries = Vec::new();
+    for ((name, _), id) in files.iter().zip(ids.lines()) {
+        write!(entries, "100644 {id}\t")?;
+        entries.extend_from_slice(below.join(name).as_os_str().as_encoded_bytes());
+        entries.push(0);
+    }
+    run(git(top)
+        .args(["update-index", "--add", "-z", "--index-info"])
+        .stdin(as_file(&entries)?))
     .map(drop)
+}
+
+fn as_file(bytes: &[u8]) -> io::Result<File> {
+    let mut file = tempfile::tempfile()?;
+    file.write_all(bytes)?;
+    file.rewind()?;
+    Ok(file)
 }
 
 /// Returns whether `url` is the remote `origin` of the clone at `top`.

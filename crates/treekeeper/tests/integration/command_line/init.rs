@@ -268,6 +268,27 @@ fn a_file_in_the_way_refuses_everything() {
 }
 
 #[test]
+fn a_subdirectory_of_a_clone_is_staged_and_named_in_the_next_command() {
+    let scene = Scene::new();
+    fill(&scene, &[("/a/b c", "1")]);
+    let output = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &["init", "envs/prod"])
+        .expect(0);
+    assert!(
+        output.stdout.ends_with(" --path envs/prod\n"),
+        "{}",
+        output.stdout
+    );
+    scene.repository.commit_index("adopted");
+    assert_eq!(scene.repository.git(&["status", "--porcelain"]), "");
+    scene
+        .treekeeper
+        .run(&["plan", "--exit-code", "--path", "envs/prod"])
+        .expect(0);
+}
+
+#[test]
 fn an_empty_cluster_gets_an_example() {
     let scene = Scene::new();
     init(&scene);

@@ -82,6 +82,9 @@ pub struct CommitReport {
     pub subject: String,
     /// Who signed it, if git can verify that.
     pub signer: Option<String>,
+    /// Its page on the forge, if the repository is on a server.
+    #[serde(skip)]
+    pub page: Option<String>,
 }
 
 /// Older backups that are listed by number.

@@ -7,7 +7,7 @@ use treekeeper_core::report::history::{CommitReport, Commits};
 
 use super::memory::Memory;
 use crate::engine::{KnownTrees, RepositorySource};
-use crate::git::{Described, GitOptions, Halt, ReadLimits, escape, server_path};
+use crate::git::{Described, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 
 /// Where tree files come from.
 #[derive(Clone, Debug)]
@@ -90,6 +90,7 @@ impl Repository {
                 author: escape(&found.author),
                 subject: escape(&found.subject),
                 signer: found.signer.map(|signer| escape(&signer)),
+                page: commit_page(&self.options.url.to_string(), found.commit.as_str()),
             };
             (found.commit.to_string(), report)
         };

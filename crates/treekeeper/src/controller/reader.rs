@@ -58,6 +58,8 @@ pub enum Question {
     Hosts,
     /// The last deployments.
     History,
+    /// The subjects and authors of these commits; it needs no ZooKeeper.
+    Commits(Vec<String>),
     /// What one of them changed.
     Deployment(u64),
     /// The children of a znode whose names come after this one.
@@ -82,6 +84,7 @@ pub enum Question {
 /// What is known now. No answer holds unmasked data.
 #[derive(Debug)]
 pub enum Answer {
+    Commits(Commits),
     Plan(MaskedPlan, Places),
     Audit(AuditReport),
     Action(AuditEntry),
@@ -208,6 +211,7 @@ impl Sources {
             | Question::Search(_) => &self.trees,
             Question::Hosts
             | Question::History
+            | Question::Commits(_)
             | Question::Level(..)
             | Question::Znode(_)
             | Question::Audit
@@ -270,6 +274,10 @@ impl Sources {
                 })
                 .await?;
                 Answer::History(report, commits)
+            }
+            Question::Commits(ids) => {
+                let repository = self.repository.clone();
+                Answer::Commits(apart(move || Ok(repository.commits(ids.iter().map(String::as_str)))).await?)
             }
             Question::Deployment(number) => self.deployment(number).await?,
             Question::Level(path, after) => {

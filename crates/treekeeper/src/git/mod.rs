@@ -56,7 +56,7 @@ pub use mirror::Mirror;
 pub use options::{GitOptions, ProcessLimits, RETRIES, RETRY_PAUSE, ReadLimits};
 pub(crate) use read::is_tree_file;
 pub use read::{SETTINGS_FILE, TreeFiles, is_settings_file};
-pub use server_path::server_path;
+pub use server_path::{commit_page, server_path};
 pub use text::escape;
 pub use url::GitUrl;
 pub use version::version;

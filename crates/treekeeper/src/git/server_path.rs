@@ -17,9 +17,40 @@ pub fn server_path(address: &str) -> Option<&str> {
     (!path.is_empty()).then_some(path)
 }
 
+/// Returns the forge's page of a commit, assuming that the host of an SSH remote also serves HTTPS.
+pub fn commit_page(address: &str, commit: &str) -> Option<String> {
+    let path = server_path(address)?.split(['?', '#']).next()?;
+    let (scheme, rest) = address.split_once("://").unwrap_or(("ssh", address));
+    let authority = rest.split('/').next()?.rsplit('@').next()?;
+    let (scheme, host) = match scheme {
+        "http" | "https" => (scheme, authority),
+        _ => ("https", authority.split(':').next()?),
+    };
+    let commits = if host == "bitbucket.org" {
+        "commits"
+    } else {
+        "commit"
+    };
+    Some(format!("{scheme}://{host}/{path}/{commits}/{commit}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_page_of_a_commit_has_no_credentials() {
+        let page = |address| commit_page(address, "c0ffee");
+        let expected = Some("https://git.example.com/acme/trees/commit/c0ffee".to_owned());
+        assert_eq!(
+            page("https://ada:secret@git.example.com/acme/trees.git"),
+            expected
+        );
+        assert_eq!(page("https://git.example.com/acme/trees?token=secret"), expected);
+        assert_eq!(page("git@git.example.com:acme/trees.git"), expected);
+        assert_eq!(page("ssh://git@git.example.com:2222/acme/trees"), expected);
+        assert_eq!(page("/srv/trees.git"), None);
+    }
 
     #[test]
     fn an_address_has_one_path_however_it_is_written() {

@@ -302,6 +302,7 @@ async fn ask_with(site: &Site, question: Question, has_text: bool) -> Response {
             });
             fmt::Write::write_str(out, &reply.with("plan", json.0.trim_end()))
         }),
+        Ok(Answer::Commits(commits)) => with_text(commits, None),
         Ok(Answer::Level(report)) => with_text(report, None),
         Ok(Answer::Blame(report)) => with_text(report, text(&|| report.text())),
         Ok(Answer::Search(report)) => with_text(report, None),

@@ -81,3 +81,21 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
         serde_json::Value::Null
     );
 }
+
+#[test]
+fn many_hosts_are_summarized_and_those_behind_are_named() {
+    let names: Vec<String> = (0..30).map(|number| format!("web-{number}")).collect();
+    let version = |name: &str| if name == "web-7" { "v0" } else { "v1" };
+    let hosts: Vec<_> = names
+        .iter()
+        .map(|name| (name.as_str(), Some(version(name))))
+        .collect();
+    let report = StatusReport::of(&cluster("\"v1\"", &hosts), &[], Drift::Known(Counts::default()));
+    assert_eq!(
+        report.host_lines(),
+        [
+            "host      web-7  v0  behind",
+            "hosts     30 in all: 0 failed, 1 behind, 0 missing; `treekeeper hosts` lists them",
+        ]
+    );
+}

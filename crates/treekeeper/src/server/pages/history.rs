@@ -42,6 +42,8 @@ struct Row {
     subject: String,
     author: String,
     signer: String,
+    /// The commit's page on the forge.
+    page: Option<String>,
     at: String,
     by: String,
     kind: String,
@@ -69,6 +71,7 @@ impl Row {
             signer: commit
                 .and_then(|commit| commit.signer.clone())
                 .unwrap_or_default(),
+            page: commit.and_then(|commit| commit.page.clone()),
             at: known.at.clone(),
             by: known.by.clone(),
             kind: known.kind_text(),

@@ -17,6 +17,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
+use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::HostState;
 use treekeeper_core::report::known::Busy;
 use treekeeper_core::report::status::HostReport;
@@ -26,7 +27,7 @@ use super::hosts::{rank, since, tone};
 use super::orders::Act;
 use super::recovery::{Recovery, Way};
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show};
-use crate::controller::Snapshot;
+use crate::controller::{Answer, Question, Snapshot};
 use crate::server::Site;
 use crate::server::gate::Caller;
 
@@ -52,7 +53,11 @@ pub(crate) struct Asked {
 #[template(path = "overview.html")]
 struct Overview {
     frame: Frame,
+    /// The first sentence of the status, and the others.
     sentence: String,
+    details: String,
+    /// The commits of `road`, by their short ids.
+    commits: Commits,
     /// When the cluster was read.
     read_at: String,
     /// Why the cluster can't be read now.
@@ -138,6 +143,7 @@ pub(crate) async fn overview(
     let (report, may) = (&snapshot.report, |action| may(&site, &caller, action));
     let acts = acts(report).into_iter().filter(|act| may(act.action)).collect();
     let page = Overview {
+        commits: commits(&site, report).await,
         answers: action.iter().flat_map(Note::of_outcome).collect(),
         failed: report
             .failed_deploy
@@ -152,6 +158,20 @@ pub(crate) async fn overview(
         )
     };
     show(StatusCode::OK, &page)
+}
+
+/// Returns what the mirror knows of the newest and the deployed commit; nothing if that takes long.
+async fn commits(site: &Site, report: &DaemonReport) -> Commits {
+    let ids = report.target.iter().chain(&report.commit).cloned().collect();
+    let reader = site.reader();
+    let read = tokio::time::timeout(ACTION_READ_MAX, reader.read(Question::Commits(ids))).await;
+    match read.ok().and_then(Result::ok).as_deref() {
+        Some(Answer::Commits(commits)) => commits
+            .iter()
+            .map(|(id, commit)| (short_version(id), commit.clone()))
+            .collect(),
+        _ => Commits::default(),
+    }
 }
 
 fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
@@ -172,9 +192,17 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
+    let (sentence, details) = report.sentence.split_at(
+        report
+            .sentence
+            .find(". ")
+            .map_or(report.sentence.len(), |at| at + 1),
+    );
     Overview {
         frame,
-        sentence: report.sentence.clone(),
+        sentence: sentence.to_owned(),
+        details: details.trim_start().to_owned(),
+        commits: Commits::default(),
         read_at: report.observed_at.clone().unwrap_or_default(),
         away: snapshot.away.clone().unwrap_or_default(),
         answers: Vec::new(),

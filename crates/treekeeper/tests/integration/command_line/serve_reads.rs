@@ -185,3 +185,20 @@ fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
     );
     assert!(!data.contains("canary") && !sides.contains("canary"));
 }
+
+#[test]
+fn hosts_are_found_by_name_and_role() {
+    let desk = Desk::new();
+    let (_daemon, address) = serving(&desk);
+    for (name, role) in [("web-1", "web"), ("web-2", "canary"), ("db-1", "db")] {
+        let data = format!(r#"{{"version":1,"role":"{role}"}}"#);
+        desk.session.create(&format!("/hosts/{name}"), data.as_bytes());
+    }
+    let found = |query: &str| {
+        let (_, page) = get(&address, &format!("/hosts?{query}"));
+        ["db-1", "web-1", "web-2"].map(|name| page.contains(&format!("<b>{name}</b>")))
+    };
+    wait("the hosts", || found("") == [true; 3]);
+    assert_eq!(found("name=WEB"), [false, true, true]);
+    assert_eq!(found("name=web&role=canary"), [false, false, true]);
+}

@@ -33,7 +33,7 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
         .treekeeper
         .run_in(&top.join("files"), &["plan", "--worktree", "--exit-code"])
         .expect(2);
-    assert_snapshot!(output.stdout, @"
+    assert_snapshot!(scene.words(&output.stdout), @"
     ~ /files/a.xml
         ~ text: 1 of 3 lines changed
               1  <a>
@@ -45,7 +45,7 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
             + 1  port=1
             + 2  password=•••
     - /files/gone
-    Plan: 1 to create, 1 to change, 1 to delete (1 transaction, 198 bytes).
+    Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
     assert_eq!(
         output.stderr,

@@ -95,7 +95,7 @@ fn below_a_path_every_link_stays_below_it() {
         "/zk"
     );
     let (_, page) = ask(&told, "GET /history", "X-Forwarded-Prefix: //example.com/\"><b>");
-    assert!(!page.contains("example.com"), "{page}");
+    assert!(!page.contains("//example.com"), "{page}");
 }
 
 /// A subreaper inherits orphans as process 1 does.

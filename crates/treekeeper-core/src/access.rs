@@ -91,10 +91,10 @@ pub struct Holder {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Denial {
     /// Nobody knows who it is.
-    #[error("a token is needed")]
+    #[error("a token is required")]
     Unknown,
     /// It is known who it is, and that is not enough.
-    #[error("{name} is {}, and this needs {}", has.into_str(), needs.into_str())]
+    #[error("{name} has the role {}, and this action requires {}", has.into_str(), needs.into_str())]
     Role { name: String, has: Role, needs: Role },
 }
 
@@ -177,17 +177,18 @@ impl NewToken {
 /// Why a line of the file of tokens can't be used; it never shows what may be a token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    #[error("a line is `name role sha256`")]
+    #[error("expected `name role sha256`")]
     Fields,
-    #[error("a name has letters, digits, `.`, `_`, `-` and `@`, and at most {NAME_BYTES_MAX} of them")]
+    #[error("a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most \
+         {NAME_BYTES_MAX} of them")]
     Name,
-    #[error("the role is none of viewer, operator and admin")]
+    #[error("the role must be viewer, operator or admin")]
     Role,
-    #[error("the third field is no SHA-256 in hexadecimal")]
+    #[error("the third field is not a hexadecimal SHA-256 hash")]
     Hash,
-    #[error("a token itself does not belong here, only its SHA-256")]
+    #[error("this is a token; the file must contain only its SHA-256 hash")]
     Token,
-    #[error("a token has one line: this one was there before")]
+    #[error("this token is already listed on an earlier line")]
     Twice,
 }
 
@@ -321,7 +322,7 @@ mod tests {
         Drain: admin
         ");
         let denied = judge(Some(&holder("ada", Role::Viewer)), Action::Stop, &tokens).unwrap_err();
-        insta::assert_snapshot!(denied, @"ada is viewer, and this needs operator");
+        insta::assert_snapshot!(denied, @"ada has the role viewer, and this action requires operator");
     }
 
     #[test]
@@ -367,14 +368,14 @@ mod tests {
         ]
         .map(|text| wrong(&text));
         insta::assert_snapshot!(found.join("\n"), @"
-        1: a line is `name role sha256`
-        1: a line is `name role sha256`
-        1: the role is none of viewer, operator and admin
-        2: a token itself does not belong here, only its SHA-256
-        1: a token itself does not belong here, only its SHA-256
-        2: a token has one line: this one was there before
-        1: a name has letters, digits, `.`, `_`, `-` and `@`, and at most 64 of them
-        1: a name has letters, digits, `.`, `_`, `-` and `@`, and at most 64 of them
+        1: expected `name role sha256`
+        1: expected `name role sha256`
+        1: the role must be viewer, operator or admin
+        2: this is a token; the file must contain only its SHA-256 hash
+        1: this is a token; the file must contain only its SHA-256 hash
+        2: this token is already listed on an earlier line
+        1: a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most 64 of them
+        1: a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most 64 of them
         ");
         let wrong = NewToken::new(&holder("a b", Role::Viewer), [0; 16]);
         assert_eq!(wrong.err(), Some(Fault::Name));

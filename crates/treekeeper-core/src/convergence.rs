@@ -54,9 +54,9 @@ impl Rest {
     pub fn hindrance(self) -> Option<&'static str> {
         match self {
             Rest::Converged | Rest::Failed => None,
-            Rest::Stopped => Some("ALL STOP holds"),
-            Rest::Paused => Some("the hosts are paused, or a sync is under way"),
-            Rest::NoVersion => Some("the hosts' znode names no version"),
+            Rest::Stopped => Some("ALL STOP is in effect"),
+            Rest::Paused => Some("the hosts are paused, or a sync is in progress"),
+            Rest::NoVersion => Some("the hosts znode has no version"),
         }
     }
 }

@@ -75,7 +75,7 @@ pub enum Blocker {
         ours: Revision,
     },
     /// The tree was deployed from the same repository, whose commits mean something else here.
-    #[error("earlier syncs of this tree read {}, this one would read {}", recorded.against(ours).0, recorded.against(ours).1)]
+    #[error("earlier syncs of this tree read {}, but this one would read {}", recorded.against(ours).0, recorded.against(ours).1)]
     OtherMeaning {
         /// The meaning in the state.
         recorded: Meaning,
@@ -86,7 +86,7 @@ pub enum Blocker {
     #[error("the cluster is pinned {}", pin.reported())]
     Pinned { pin: Pin },
     /// The syncer before used another lock, so that the two would not exclude each other.
-    #[error("earlier syncs of this tree took {}, this one would take {}", recorded.locks(), ours.locks())]
+    #[error("earlier syncs of this tree took {}, but this one would take {}", recorded.locks(), ours.locks())]
     OtherLock {
         /// The style in the state.
         recorded: LockStyle,
@@ -94,7 +94,7 @@ pub enum Blocker {
         ours: LockStyle,
     },
     /// The hosts of the cluster are at another node than the configured one.
-    #[error("the hosts of this cluster are at {recorded}, this one would use {ours}")]
+    #[error("this cluster keeps its hosts at {recorded}, but this configuration uses {ours}")]
     OtherHosts {
         /// The node in the state.
         recorded: HostsPath,
@@ -102,7 +102,8 @@ pub enum Blocker {
         ours: HostsPath,
     },
     /// The commit has no tree files at all, and the roots of earlier ones would be pruned.
-    #[error("the commit has no tree files, and pruning would delete all that earlier ones defined: {roots} top-level znode{}", if *roots == 1 { "" } else { "s" })]
+    #[error("the commit has no tree files, so pruning would delete everything that earlier commits \
+         defined: {roots} top-level znode{}", if *roots == 1 { "" } else { "s" })]
     NoFiles {
         /// How many top-level znodes earlier commits defined.
         roots: usize,
@@ -124,7 +125,7 @@ pub enum Blocker {
     },
     /// The plan changes the own znodes of another cluster.
     #[error(
-        "the plan changes the version or the state of another cluster, which begins at {}{}",
+        "the plan changes the version or the state of another cluster, which is rooted at {}{}",
         printable(_0.root.as_str()),
         _0.by.as_ref().map(|by| format!(" and was last synced by {}", printable(by))).unwrap_or_default()
     )]
@@ -139,7 +140,7 @@ pub enum Blocker {
     #[error("the sync would overwrite drift at {}{}", _0.first().map(|it| printable(it.as_str())).unwrap_or_default(), others(_0.len().saturating_sub(1)))]
     Drift(Vec<ZnodePath>),
     /// A daemon cannot back up what the plan overwrites.
-    #[error("the sync would overwrite {znodes} znode{} that git cannot give back, and {why}", if *znodes == 1 { "" } else { "s" })]
+    #[error("the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}", if *znodes == 1 { "" } else { "s" })]
     NoBackup { znodes: usize, why: String },
     /// A command of `[[before_sync]]` did not succeed.
     #[error("the [[before_sync]] command {program} {how}")]

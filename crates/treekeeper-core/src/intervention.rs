@@ -138,22 +138,22 @@ pub enum Ending {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// A pause would lift a stop.
-    #[error("the cluster is stopped, and a pause would lift that")]
+    #[error("the cluster is stopped, and pausing would lift the stop")]
     Stopped,
     /// There is no stop and no pause to end.
     #[error("the cluster is neither stopped nor paused: its version is {0}")]
     Running(ClusterVersion),
     /// Hosts would run what the tree is not.
-    #[error("the tree is that of {0:.12}, which was deployed last, and not of the version that you name")]
+    #[error("the live tree is at {0:.12}, the last deployed commit, and not at the requested version")]
     Elsewhere(Revision),
     /// Neither a stop nor the state names a version.
-    #[error("no version to go back to is recorded")]
+    #[error("no previous version is recorded")]
     NoVersion,
     /// What failed on a host is not asked of the hosts any more.
-    #[error("the hosts' znode names another version by now")]
+    #[error("the cluster version changed in the meantime")]
     Overtaken,
     /// The host that wanted a stop has no znode.
-    #[error("the znode of the host is gone")]
+    #[error("the host's znode no longer exists")]
     Unregistered,
 }
 
@@ -161,10 +161,11 @@ pub enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Doubt {
     /// `/hosts` says something else than what was to be written.
-    #[error("the connection broke while the version was set, and it is not what was to be set")]
+    #[error("the connection was lost while setting the version, and the version now has a different \
+         value")]
     Version,
     /// The pin is still there.
-    #[error("the connection broke while the pin was lifted, and it is still there")]
+    #[error("the connection was lost while unpinning, and the cluster is still pinned")]
     Pin,
 }
 
@@ -277,7 +278,7 @@ impl Intervention {
         self.sent = None;
         if self.tries == TRIES_MAX {
             let failure = Failure::new(format!(
-                "setting the version failed: others changed it {TRIES_MAX} times in a row"
+                "cannot set the version: other clients changed it {TRIES_MAX} times in a row"
             ));
             return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
         }
@@ -330,11 +331,11 @@ impl Intervention {
             return self.read();
         }
         let failure = match cause {
-            OpFault::NoAuth => Failure::new("ZooKeeper denies setting the version")
+            OpFault::NoAuth => Failure::new("permission denied when setting the version")
                 .with_code(Code::DENIED)
                 .with_remedy(Fix::Access),
             cause => Failure::new(format!(
-                "setting the version failed: {}",
+                "cannot set the version: {}",
                 printable(&cause.to_string())
             ))
             .with_code(Code::SERVER_REFUSED),

@@ -95,7 +95,7 @@ impl Process {
             .spawn();
         Process(child.unwrap_or_else(|error| {
             panic!(
-                "{} can't be started: {error}; scripts/test-python makes it",
+                "{} cannot be started: {error}; scripts/test-python makes it",
                 python.display()
             )
         }))

@@ -142,7 +142,7 @@ impl Runner {
             .stdout(stdout)
             .stderr(stderr)
             .spawn()
-            .unwrap_or_else(|error| panic!("{} can't be started: {error}", self.binary.display()));
+            .unwrap_or_else(|error| panic!("{} cannot be started: {error}", self.binary.display()));
         Running {
             process: Process(Arc::new(Mutex::new(child))),
             outputs,

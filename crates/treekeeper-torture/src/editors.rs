@@ -194,7 +194,7 @@ impl Stage<'_> {
                 faults.push(format!("I12: a sync ended with {:?}: {}", ended.code, ended.text));
             }
             self.tally.note(&format!(
-                "syncs that ended with exit code {}",
+                "syncs that exited with code {}",
                 ended.code.unwrap_or(-1)
             ));
             self.tally.case(&format!("seed {}", self.amount.seed), 0, faults);

@@ -19,11 +19,11 @@ const LAST_WORDS: Duration = Duration::from_millis(200);
 /// Why a program did not succeed: the end of a sentence about it.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
-    #[error("can't be started: {0}")]
+    #[error("cannot be started: {0}")]
     NotStarted(io::Error),
-    #[error("can't be waited for: {0}")]
+    #[error("could not be awaited: {0}")]
     Lost(io::Error),
-    #[error("ended with {status}")]
+    #[error("failed with {status}")]
     Failed {
         status: ExitStatus,
         /// The last line of its errors, which may be empty.
@@ -31,7 +31,7 @@ pub enum ProgramError {
         /// The end of what was kept of its output.
         output: String,
     },
-    #[error("took longer than {} s", .0.as_secs())]
+    #[error("timed out after {} s", .0.as_secs())]
     TooLong(Duration),
 }
 
@@ -171,7 +171,7 @@ mod tests {
         assert_eq!(ended("sleep 5 & echo b >&2; exit 3", long), "exit status: 3: b");
         assert_eq!(
             ended("sleep 60", Duration::from_millis(50)),
-            "took longer than 0 s"
+            "timed out after 0 s"
         );
     }
 }

@@ -71,7 +71,7 @@ pub fn adopt(
     rules: &Rules,
 ) -> Result<Adopted, Skipped> {
     let skip = |reason| Skipped::new(path, reason);
-    let top = tree.find(path).ok_or_else(|| skip("it was deleted meanwhile"))?;
+    let top = tree.find(path).ok_or_else(|| skip("it was deleted during the scan"))?;
     if let Some(reason) = reason_to_skip(tree, top) {
         return Err(skip(reason));
     }

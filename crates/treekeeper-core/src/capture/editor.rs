@@ -153,7 +153,7 @@ impl<'a> Editor<'a> {
         Err(Reason::because(match is_live {
             true if !has_parent => "its parent is not in the working copy: capture that first",
             false if layers.iter().any(|declared| declared.mount.at == *path) => {
-                "it is the znode of a mount: remove the [[mount]] and its files"
+                "it is a mount point: remove the [[mount]] and its files"
             }
             false if next.is_some_and(|(next, _)| next.is_within(path)) => {
                 "the working copy still has znodes below it"

@@ -40,7 +40,7 @@ impl Editor<'_> {
         if is_directory(&name) {
             name = file_path::below(&name, NODE_DATA_FILE);
         } else if declared.skips(mount.path_of(path).unwrap_or_default()) {
-            return Err(Reason::because("its mount ignores a file of this name"));
+            return Err(Reason::because("its mount ignores files with this name"));
         }
         let above = std::iter::successors(path.parent(), ZnodePath::parent);
         for ancestor in above.take_while(|it| it.is_within(&mount.at)) {

@@ -31,7 +31,7 @@ impl Editor<'_> {
         data: &SharedBytes,
         layers: &[&Declared],
     ) -> Result<(), Reason> {
-        let text = std::str::from_utf8(data).map_err(|_| Reason::because("its data are not UTF-8"))?;
+        let text = std::str::from_utf8(data).map_err(|_| Reason::because("its data is not UTF-8"))?;
         let files = self.files_of(layers);
         let mut wanted = self.copy.znodes_of(layers, &files).unwrap_or_default();
         wanted.insert(path.clone(), data.clone());

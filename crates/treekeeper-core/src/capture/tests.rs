@@ -243,9 +243,9 @@ fn files_and_directories_turn_into_each_other() {
     1<END>
     == prod/m/x/child
     c<END>
-    skipped /m/.gitignore: git itself would read a file of this name
-    skipped /m/a.md: its mount ignores a file of this name
-    skipped /m/pointer: it holds a pointer of Git LFS, which a mount refuses
+    skipped /m/.gitignore: a file with this name has a special meaning to git
+    skipped /m/a.md: its mount ignores files with this name
+    skipped /m/pointer: it contains a Git LFS pointer, which mounts reject
     ");
 }
 

@@ -79,7 +79,7 @@ impl Editor<'_> {
     ) -> Result<(), Reason> {
         let found = self
             .origins(path)
-            .ok_or_else(|| Reason::because("it only leads to a mount"))?;
+            .ok_or_else(|| Reason::because("it is only an ancestor of a mount"))?;
         // The last first, so that the places of the others stay.
         for (number, node) in found.nodes.iter().rev().enumerate() {
             self.edit_at(node, edit::remove_node);

@@ -51,7 +51,7 @@ enum Data {
 /// Why a subtree has no content for a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoContent {
-    #[error("there is no znode {0}")]
+    #[error("znode {0} does not exist")]
     Absent(ZnodePath),
     #[error("{0} is more than {DEPTH_MAX} levels deep")]
     TooDeep(ZnodePath),

@@ -31,10 +31,10 @@ pub enum Unfit {
     #[error("there are two values for {0:?}")]
     Twice(String),
     /// JSON has no infinity.
-    #[error("{0:?} is a number that JSON does not have")]
+    #[error("{0:?} cannot be represented as a JSON number")]
     Number(String),
     /// No program can read it from an environment.
-    #[error("the value of {0} holds a NUL")]
+    #[error("the value of {0} contains a NUL byte")]
     Nul(String),
     /// The message of the template engine; it holds no values.
     #[error("{0}")]

@@ -189,6 +189,6 @@ fn json<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, SyntaxError> {
         };
         let message = error.to_string();
         let message = message.split(" at line ").next().unwrap_or_default();
-        SyntaxError::new(at, message.replace("EOF", "the text ends"))
+        SyntaxError::new(at, message.replace("EOF", "unexpected end of input"))
     })
 }

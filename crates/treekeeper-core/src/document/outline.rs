@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
         };
         Ok(match event {
             _ if depth > DEPTH_MAX => {
-                let message = format!("it is nested more than {DEPTH_MAX} times");
+                let message = format!("it is nested more than {DEPTH_MAX} levels deep");
                 return Err(SyntaxError::new(span.start, message));
             }
             Event::Alias(anchor) => node(span, Kind::Alias(anchor), 0),

@@ -90,7 +90,7 @@ impl<'a> Expander<'a> {
             };
             for map in merged {
                 let Value::Object(map) = map else {
-                    return Err(SyntaxError::new(entry.start, "a merge key takes maps only"));
+                    return Err(SyntaxError::new(entry.start, "a merge key accepts only maps"));
                 };
                 for (key, value) in map {
                     object.entry(key).or_insert(value);

@@ -39,7 +39,7 @@ pub fn contender(queue: Queue, path: String, data: &SharedBytes, stat: &Stat) ->
 
 /// Returns a candidate whose data may not be read; newer servers hide its stat too.
 pub fn unread_contender(queue: Queue, path: String, stat: Option<Stat>) -> Contender {
-    let data = SharedBytes::from("(its data may not be read)".as_bytes());
+    let data = SharedBytes::from("(no permission to read its data)".as_bytes());
     let any_version = Stat {
         version: DataVersion::ANY.0,
         ..Stat::default()

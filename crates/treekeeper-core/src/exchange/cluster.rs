@@ -306,7 +306,7 @@ impl OwnNodes {
     fn leave_out(&mut self, path: &ZnodePath, hosts: &HostsPath) -> bool {
         let may_be_left_out = !path.is_root() && path != hosts.path();
         if path.as_str() == STATE_PATH {
-            self.state = StateReading::Unreadable("ZooKeeper denies it".to_owned());
+            self.state = StateReading::Unreadable("permission denied".to_owned());
         }
         if may_be_left_out {
             self.denied.push(path.clone());

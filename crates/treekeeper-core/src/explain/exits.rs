@@ -12,18 +12,18 @@ pub struct ExitMeaning {
 
 /// All exit codes, in order.
 pub const EXITS: [ExitMeaning; 12] = [
-    of(0, "done, or in sync"),
+    of(0, "success, or in sync"),
     of(1, "error"),
-    of(2, "differences, where they are asked for"),
-    of(3, "refused by policy"),
+    of(2, "differences were found"),
+    of(3, "blocked by policy"),
     of(4, "hosts have not converged"),
     of(5, "stopped: the version of `/hosts` is None"),
-    of(6, "the cluster lock is held by another"),
+    of(6, "another client holds the cluster lock"),
     of(7, "the plan is stale"),
     of(8, "the outcome is unknown"),
-    of(64, "wrong usage"),
+    of(64, "usage error"),
     of(130, "interrupted by SIGINT (Ctrl-C)"),
-    of(143, "ended by SIGTERM"),
+    of(143, "terminated by SIGTERM"),
 ];
 
 const fn of(number: u8, meaning: &'static str) -> ExitMeaning {

@@ -70,7 +70,7 @@ pub fn unary(operator: &str, operand: &PyValue) -> Evaluated<PyValue> {
     if operator == "not" {
         return Ok(PyValue::Bool(!operand.is_true()));
     }
-    let wrong = || type_error(format!("{operator} does not take a {}", operand.type_name()));
+    let wrong = || type_error(format!("{operator} does not accept a {}", operand.type_name()));
     let number = number(operand).ok_or_else(wrong)?;
     match (operator, number) {
         ("-", Number::Float(value)) => Ok(PyValue::Float(-value)),
@@ -182,7 +182,7 @@ fn integers(operator: &str, left: &Number, right: &Number) -> Evaluated<PyValue>
 
 fn shifted(operator: &str, value: BigInt, by: &BigInt) -> Evaluated<BigInt> {
     if by.is_negative() {
-        return Err(arithmetic("a shift by a negative number"));
+        return Err(arithmetic("negative shift count"));
     }
     if operator == "<<" {
         return match by.to_u64() {
@@ -201,7 +201,7 @@ fn shifted(operator: &str, value: BigInt, by: &BigInt) -> Evaluated<BigInt> {
 fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> Evaluated<PyValue> {
     if exponent.is_negative() {
         if base.is_zero() {
-            return Err(arithmetic("0 to a negative power"));
+            return Err(arithmetic("0 cannot be raised to a negative power"));
         }
         let (base, exponent) = (
             float(&Number::Long(base.clone()))?,
@@ -267,10 +267,10 @@ fn divmod(a: f64, b: f64) -> (f64, f64) {
 
 fn float_power(a: f64, b: f64) -> Evaluated<PyValue> {
     if a == 0.0 && b < 0.0 {
-        return Err(arithmetic("0 to a negative power"));
+        return Err(arithmetic("0 cannot be raised to a negative power"));
     }
     if a < 0.0 && a.is_finite() && b.is_finite() && b.fract() != 0.0 {
-        return Err(arithmetic("a negative number to a fractional power"));
+        return Err(arithmetic("a negative number cannot be raised to a fractional power"));
     }
     let value = a.powf(b);
     if value.is_infinite() && a.is_finite() && b.is_finite() {

@@ -114,7 +114,7 @@ pub fn order(left: &PyValue, right: &PyValue) -> Evaluated<Option<Ordering>> {
             match (characters(left), characters(right)) {
                 (Some(left), Some(right)) => Ok(Some(left.cmp(&right))),
                 _ => Err(type_error(
-                    "a byte string that is not ASCII cannot be compared with unicode",
+                    "a non-ASCII byte string cannot be compared with a unicode string",
                 )),
             }
         }
@@ -128,8 +128,8 @@ pub fn order(left: &PyValue, right: &PyValue) -> Evaluated<Option<Ordering>> {
         }
         _ => {
             let (left, right) = (left.type_name(), right.type_name());
-            Err(type_error(format!("{left} and {right} have no order"))
-                .with_help("compare values of one type"))
+            Err(type_error(format!("{left} and {right} cannot be ordered"))
+                .with_help("compare values of the same type"))
         }
     }
 }
@@ -150,7 +150,7 @@ pub fn contains(container: &PyValue, item: &PyValue) -> Evaluated<bool> {
         PyValue::Bytes(_) | PyValue::Text(_) => {
             let (PyValue::Bytes(_) | PyValue::Text(_)) = item else {
                 return Err(type_error(format!(
-                    "`in` a string needs a string, not {}",
+                    "`in` with a string on the right requires a string on the left, not {}",
                     item.type_name()
                 )));
             };
@@ -159,13 +159,13 @@ pub fn contains(container: &PyValue, item: &PyValue) -> Evaluated<bool> {
             }
             let (Some(text), Some(part)) = (characters(container), characters(item)) else {
                 return Err(type_error(
-                    "a byte string that is not ASCII cannot be mixed with unicode",
+                    "a non-ASCII byte string cannot be combined with a unicode string",
                 ));
             };
             Ok(part.is_empty() || finds(&text, &part))
         }
         other => Err(type_error(format!(
-            "{} holds nothing that `in` could find",
+            "`in` cannot search {}",
             other.type_name()
         ))),
     }
@@ -226,7 +226,7 @@ pub fn hash_key(key: &PyValue) -> Evaluated<Vec<u8>> {
             Ok(hash)
         }
         other => Err(type_error(format!(
-            "a {} cannot be the key of a dict",
+            "a {} cannot be a dict key",
             other.type_name()
         ))),
     }

@@ -100,7 +100,7 @@ fn run(format: &[u32], arguments: &PyValue, mut output: Output) -> Evaluated<Opt
         output.push(part)?;
     }
     if arguments.counts && arguments.next < arguments.values.len() {
-        return Err(wrong("not all arguments are used by the format string"));
+        return Err(wrong("the format string does not use all arguments"));
     }
     Ok(Some(match output {
         Output::Bytes(bytes) => PyValue::Bytes(bytes),
@@ -181,7 +181,7 @@ impl<'a> Arguments<'a> {
         value
             .integer()
             .filter(|_| is_int)
-            .ok_or_else(|| wrong(format!("* wants an integer, not {}", value.type_name())))
+            .ok_or_else(|| wrong(format!("* requires an integer, not {}", value.type_name())))
     }
 }
 
@@ -196,7 +196,7 @@ fn conversion(
     if format.get(*at) == Some(&u32::from(b'(')) {
         let key = key(format, at, is_unicode)?;
         let Some(mapping @ PyValue::Dict(_)) = arguments.mapping else {
-            return Err(wrong("%(name)s wants a dict after the %"));
+            return Err(wrong("%(name)s requires a dict after the %"));
         };
         let found = super::sequence::index(mapping, &key).map_err(|_| {
             ExpressionError::new(Code::MISSING_KEY, format!("the dict has no key {}", key.repr()))
@@ -210,7 +210,7 @@ fn conversion(
         *at += 1;
     }
     let Some(kind) = letter(format, *at) else {
-        return Err(wrong("the format string ends within a conversion"));
+        return Err(wrong("the format string ends in the middle of a conversion"));
     };
     *at += 1;
     if kind == '%' {
@@ -233,8 +233,8 @@ fn conversion(
         'c' => character_part(value, is_unicode)?,
         other => {
             let shown = crate::model::printable(&other.to_string()).into_owned();
-            return Err(wrong(format!("%{shown} is no conversion"))
-                .with_help("write %s for any value, %d for integers, %% for the sign itself"));
+            return Err(wrong(format!("%{shown} is not a valid conversion"))
+                .with_help("use %s for any value, %d for an integer and %% for a percent sign"));
         }
     };
     if matches!(part, Part::Text(_)) && !is_unicode {
@@ -401,7 +401,7 @@ fn integer_part(kind: char, value: &PyValue, spec: &Spec) -> Evaluated<Vec<u8>> 
         other => other.integer(),
     };
     let number =
-        number.ok_or_else(|| type_error(format!("%{kind} wants a number, not {}", value.type_name())))?;
+        number.ok_or_else(|| type_error(format!("%{kind} requires a number, not {}", value.type_name())))?;
     let digits = match kind {
         'o' => number.magnitude().to_str_radix(8),
         'x' => number.magnitude().to_str_radix(16),
@@ -442,7 +442,7 @@ fn float_part(kind: char, value: &PyValue, spec: &Spec) -> Evaluated<Vec<u8>> {
             .filter(|float| float.is_finite()),
     };
     let float =
-        float.ok_or_else(|| type_error(format!("%{kind} wants a number, not {}", value.type_name())))?;
+        float.ok_or_else(|| type_error(format!("%{kind} requires a number, not {}", value.type_name())))?;
     let shape = match kind.to_ascii_lowercase() {
         'e' => Shape::Exponent,
         'f' => Shape::Fixed,
@@ -462,11 +462,11 @@ fn character_part(value: &PyValue, is_unicode: bool) -> Evaluated<Part> {
     match value {
         PyValue::Bytes(bytes) if bytes.len() == 1 => Ok(Part::Bytes(bytes.clone())),
         PyValue::Text(text) if text.code_points().count() == 1 => Ok(Part::Text(text.clone())),
-        PyValue::Bytes(_) | PyValue::Text(_) => Err(type_error("%c wants one character")),
+        PyValue::Bytes(_) | PyValue::Text(_) => Err(type_error("%c requires a single character")),
         other => {
             let Some(number) = other.integer() else {
                 return Err(type_error(format!(
-                    "%c wants an integer or a character, not {}",
+                    "%c requires an integer or a character, not {}",
                     other.type_name()
                 )));
             };
@@ -474,7 +474,7 @@ fn character_part(value: &PyValue, is_unicode: bool) -> Evaluated<Part> {
             match number.to_u32().filter(|point| *point <= highest) {
                 Some(point) if is_unicode => Ok(Part::Text(Text::from_code_points([point]))),
                 Some(point) => Ok(Part::Bytes(vec![point as u8])),
-                None => Err(type_error(format!("%c wants a number from 0 to {highest}"))),
+                None => Err(type_error(format!("%c requires a number from 0 to {highest}"))),
             }
         }
     }

@@ -104,7 +104,7 @@ fn token(text: &str, at: usize) -> Evaluated<Token> {
             let character = rest.chars().next().unwrap_or(' ');
             let shown = crate::model::quoted(&character.to_string());
             Err(
-                ExpressionError::new(Code::SYNTAX, format!("{shown} is no part of an expression"))
+                ExpressionError::new(Code::SYNTAX, format!("unexpected {shown} in the expression"))
                     .at(at..at + character.len_utf8()),
             )
         }
@@ -177,7 +177,7 @@ fn number(text: &str) -> Evaluated<PyValue> {
     if lower.ends_with('j') {
         return Err(ExpressionError::new(
             Code::UNSUPPORTED_PYTHON,
-            "complex numbers are not values of properties",
+            "complex numbers are not supported",
         ));
     }
     if lower.contains(['.', 'e']) {

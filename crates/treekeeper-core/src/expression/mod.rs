@@ -50,7 +50,7 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
         error.span = error.span.start.min(end)..error.span.end.min(end);
         match (error.code == Code::BAD_NUMBER).then(|| computed_text(expression)) {
             Some(Some(text)) if text.contains(&error.span.start) => {
-                error.with_help("this looks like a date, an address or a range: put quotes around all of it")
+                error.with_help("this looks like a date, an address or a range: put the whole value in quotes")
             }
             _ => error,
         }
@@ -62,7 +62,7 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
         return Ok(value);
     }
     if *steps_left == 0 {
-        let message = "the expressions of this file take more steps than a file may";
+        let message = "the expressions in this file exceed the evaluation limit";
         return Err(error::limit(message).at(0..expression.len()));
     }
     let tokens = lexer::tokens(expression).map_err(within)?;
@@ -98,7 +98,7 @@ pub fn evaluate_property(
 pub fn text(literals: &str) -> Result<Text, ExpressionError> {
     match evaluate(literals)?.into_value()? {
         Value::String(text) => Ok(text),
-        _ => Err(ExpressionError::new(Code::SYNTAX, "this is not a text").at(0..literals.len())),
+        _ => Err(ExpressionError::new(Code::SYNTAX, "this is not a string").at(0..literals.len())),
     }
 }
 

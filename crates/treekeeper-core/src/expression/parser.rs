@@ -170,7 +170,7 @@ impl Parser<'_> {
     fn unexpected(&self) -> ExpressionError {
         let token = &self.tokens[self.at];
         let error = match &token.kind {
-            Kind::End => ExpressionError::new(Code::SYNTAX, "the expression ends too soon"),
+            Kind::End => ExpressionError::new(Code::SYNTAX, "unexpected end of the expression"),
             Kind::Operator("`") => return unsupported("backquotes are", token.span.clone()),
             Kind::Name(name) if name == "is" => {
                 return unsupported("`is` is", token.span.clone()).with_help("compare with == or !=");
@@ -180,8 +180,7 @@ impl Parser<'_> {
             }
             Kind::Operator("=") => ExpressionError::new(
                 Code::SYNTAX,
-                "there is a `=` where a value should \
-                continue",
+                "unexpected `=` in the value",
             ),
             _ => {
                 let shown = crate::model::printable(&self.text[token.span.clone()]).into_owned();
@@ -190,7 +189,7 @@ impl Parser<'_> {
         };
         let error = error.at(token.span.clone());
         if looks_like_text(self.text) {
-            return error.with_help(format!("text needs quotes: '{}'", self.text));
+            return error.with_help(format!("put strings in quotes: '{}'", self.text));
         }
         error
     }
@@ -384,7 +383,7 @@ impl Parser<'_> {
 }
 
 fn unsupported(what: &str, span: Range<usize>) -> ExpressionError {
-    ExpressionError::new(Code::UNSUPPORTED_PYTHON, format!("{what} not evaluated here")).at(span)
+    ExpressionError::new(Code::UNSUPPORTED_PYTHON, format!("{what} not supported")).at(span)
 }
 
 /// Returns whether the quotes were probably forgotten: letters and no quote at all, short and safe to print.

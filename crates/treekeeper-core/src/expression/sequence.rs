@@ -19,7 +19,8 @@ pub fn decode_ascii(bytes: &[u8]) -> Evaluated<Text> {
         None => Ok(Text::from(String::from_utf8_lossy(bytes).into_owned())),
         Some(place) => Err(ExpressionError::new(
             Code::NOT_TEXT,
-            format!("byte {place} of the byte string is not ASCII, so it cannot meet unicode"),
+            format!("byte {place} of the byte string is not ASCII, so it cannot be combined with a \
+                 unicode string"),
         )
         .with_help("write both as u'...'")),
     }
@@ -77,13 +78,13 @@ fn join_items(left: &[PyValue], right: &[PyValue]) -> Evaluated<Vec<PyValue>> {
 /// Returns the error for an operator that these types do not support.
 pub fn mixed(operator: &str, left: &PyValue, right: &PyValue) -> ExpressionError {
     let error = type_error(format!(
-        "{} {operator} {} has no value",
+        "{} {operator} {} is not supported",
         left.type_name(),
         right.type_name()
     ));
     let is_string = |value: &PyValue| matches!(value, PyValue::Bytes(_) | PyValue::Text(_));
     if operator == "+" && is_string(left) != is_string(right) {
-        return error.with_help("to put a value into text write '...%s' % value");
+        return error.with_help("to insert a value into a string, write '...%s' % value");
     }
     error
 }
@@ -151,7 +152,7 @@ fn pick(value: &PyValue, places: &[usize]) -> PyValue {
 }
 
 fn not_indexable(value: &PyValue) -> ExpressionError {
-    type_error(format!("a {} has no elements", value.type_name()))
+    type_error(format!("a {} cannot be indexed", value.type_name()))
 }
 
 /// Returns `owner[index]`.
@@ -169,7 +170,7 @@ pub fn index(owner: &PyValue, index: &PyValue) -> Evaluated<PyValue> {
     let length = length(owner).ok_or_else(|| not_indexable(owner))?;
     let place = index
         .integer()
-        .ok_or_else(|| type_error(format!("an index is an integer, not {}", index.type_name())))?;
+        .ok_or_else(|| type_error(format!("an index must be an integer, not {}", index.type_name())))?;
     let place = if place.is_negative() {
         place + length
     } else {
@@ -197,7 +198,7 @@ pub fn slice(owner: &PyValue, bounds: &[Option<PyValue>; 3]) -> Evaluated<PyValu
         None | Some(PyValue::None) => Ok(None),
         Some(value) => value.integer().map(Some).ok_or_else(|| {
             type_error(format!(
-                "bounds of a slice are integers, not {}",
+                "slice bounds must be integers, not {}",
                 value.type_name()
             ))
         }),

@@ -34,9 +34,9 @@ pub fn literal(text: &str, at: usize) -> Evaluated<Option<(PyValue, usize)>> {
     let start = letters + quotes;
     let Some(length) = body_length(&bytes[start..], quote, quotes) else {
         return Err(
-            ExpressionError::new(Code::BAD_STRING, "the string has no end quote")
+            ExpressionError::new(Code::BAD_STRING, "the string has no closing quote")
                 .with_help(format!(
-                    "add {} at its end",
+                    "add {} at the end",
                     char::from(quote).to_string().repeat(quotes)
                 ))
                 .at(at..at + text.len()),
@@ -46,7 +46,7 @@ pub fn literal(text: &str, at: usize) -> Evaluated<Option<(PyValue, usize)>> {
     if !is_triple && body.contains('\r') {
         return Err(ExpressionError::new(
             Code::BAD_STRING,
-            "a carriage return ends the line within the string",
+            "the string contains a carriage return, which ends the line",
         )
         .with_help("write \\r")
         .at(at..at + start + length));
@@ -137,9 +137,9 @@ fn body_length(bytes: &[u8], quote: u8, quotes: usize) -> Option<usize> {
 fn bad_escape(escape: &str, digits: usize) -> ExpressionError {
     ExpressionError::new(
         Code::BAD_STRING,
-        format!("\\{escape} needs {digits} hexadecimal digits after it"),
+        format!("\\{escape} must be followed by {digits} hexadecimal digits"),
     )
-    .with_help("for a backslash itself write \\\\")
+    .with_help("for a literal backslash, write \\\\")
 }
 
 fn hex(text: &str, escape: &str, digits: usize) -> Evaluated<u32> {
@@ -243,7 +243,7 @@ fn unicode(body: &str) -> Evaluated<Text> {
             b'N' => {
                 return Err(ExpressionError::new(
                     Code::UNSUPPORTED_PYTHON,
-                    "\\N{...} names of characters are not known here",
+                    "\\N{...} escapes are not supported",
                 )
                 .with_help("write the character itself, or its \\u escape"));
             }
@@ -265,7 +265,7 @@ fn hexadecimal(rest: &str, letter: u8) -> Evaluated<(u32, usize)> {
     if code_point > 0x10_FFFF {
         return Err(ExpressionError::new(
             Code::BAD_STRING,
-            "\\U goes up to \\U0010ffff",
+            "the largest \\U escape is \\U0010ffff",
         ));
     }
     Ok((code_point, 1 + digits))

@@ -106,32 +106,32 @@ fn refusals_say_what_to_write_instead() {
     .map(|expression| refusal(expression))
     .collect();
     insta::assert_snapshot!(shown.join("\n"), @r"
-    TK0202 [foo] the name foo has no value (text needs quotes: 'foo')
-    TK0202 [yes] the name yes has no value (write True, or quotes around text)
-    TK0202 [nil] the name nil has no value (write None, or quotes around text)
-    TK0201 [:] `:` is not expected here (text needs quotes: 'localhost:8080')
-    TK0201 [.0] `.0` is not expected here (text needs quotes: '10.0.0.1')
-    TK0203 [__import__('os').system('x')] a call is not evaluated (only values and operators are evaluated, never calls)
-    TK0203 [None()] a call is not evaluated (only values and operators are evaluated, never calls)
-    TK0204 [a.b] an attribute is not evaluated (text needs quotes: '...')
-    TK0205 [lambda] lambda is not evaluated here
-    TK0205 [for] comprehensions are not evaluated here
-    TK0205 [`] backquotes are not evaluated here
-    TK0205 [is] `is` is not evaluated here (compare with == or !=)
-    TK0205 [{1,] sets are not evaluated here (write a list: [...])
-    TK0205 [1j] complex numbers are not values of properties
+    TK0202 [foo] the name foo is not defined (put strings in quotes: 'foo')
+    TK0202 [yes] the name yes is not defined (write True, or put the string in quotes)
+    TK0202 [nil] the name nil is not defined (write None, or put the string in quotes)
+    TK0201 [:] `:` is not expected here (put strings in quotes: 'localhost:8080')
+    TK0201 [.0] `.0` is not expected here (put strings in quotes: '10.0.0.1')
+    TK0203 [__import__('os').system('x')] function calls are not supported (use only literal values and operators)
+    TK0203 [None()] function calls are not supported (use only literal values and operators)
+    TK0204 [a.b] attributes are not supported (put strings in quotes: '...')
+    TK0205 [lambda] lambda is not supported
+    TK0205 [for] comprehensions are not supported
+    TK0205 [`] backquotes are not supported
+    TK0205 [is] `is` is not supported (compare with == or !=)
+    TK0205 [{1,] sets are not supported (write a list: [...])
+    TK0205 [1j] complex numbers are not supported
     TK0205 [u'\N{DASH}'] \N{...} names of characters are not known here (write the character itself, or its \u escape)
-    TK0208 [1 < 'a'] int and str have no order (compare values of one type)
+    TK0208 [1 < 'a'] int and str cannot be ordered (compare values of the same type)
     TK0209 [1/0] division by zero
-    TK0208 ['a' + 1] str + int has no value (to put a value into text write '...%s' % value)
+    TK0208 ['a' + 1] str + int has no value (to insert a value into a string, write '...%s' % value)
     TK0206 ['\x4'] \x needs 2 hexadecimal digits after it (for a backslash itself write \\)
     TK0207 [08] 08 is not a number (a leading 0 makes it octal: write 8, or '08' for text)
-    TK0206 ['abc] the string has no end quote (add ' at its end)
+    TK0206 ['abc] the string has no closing quote (add ' at its end)
     TK0210 ['%s %s' % 1] there are not enough arguments for the format string
-    TK0210 ['%q' % 1] %q is no conversion (write %s for any value, %d for integers, %% for the sign itself)
+    TK0210 ['%q' % 1] %q is not a valid conversion (use %s for any value, %d for an integer and %% for a percent sign)
     TK0211 [[1][5]] the index is out of range: there are 1 elements
-    TK0212 ['\xc3' + u'a'] byte 0 of the byte string is not ASCII, so it cannot meet unicode (write both as u'...')
-    TK0201 [] the expression ends too soon
+    TK0212 ['\xc3' + u'a'] byte 0 of the byte string is not ASCII, so it cannot be combined with a unicode string (write both as u'...')
+    TK0201 [] unexpected end of the expression
     TK0201 [] `)` is missing at the end
     TK0201 [;] `;` is not expected here
     ");
@@ -175,7 +175,7 @@ fn what_a_committer_tried_is_refused_in_time() {
     ] {
         assert!(evaluate(&expression).is_err(), "{expression:.40}");
     }
-    assert_eq!(repr("len"), "TK0202: the name len has no value");
+    assert_eq!(repr("len"), "TK0202: the name len is not defined");
     assert_eq!(
         evaluate("'%.65000f' % 1.5").map(|value| value.size().1),
         Ok(65_002)

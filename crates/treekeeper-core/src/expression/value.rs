@@ -192,9 +192,9 @@ fn utf8(bytes: Vec<u8>) -> Evaluated<String> {
         let at = error.utf8_error().valid_up_to();
         ExpressionError::new(
             Code::NOT_TEXT,
-            format!("the byte string is not UTF-8 from its byte {at} on"),
+            format!("the byte string has invalid UTF-8 at byte {at}"),
         )
-        .with_help("write text as u'...', with \\u escapes if need be")
+        .with_help("write text as u'...', with \\u escapes if necessary")
     })
 }
 

@@ -45,10 +45,10 @@ pub enum Absence {
     #[error("{}", missing(_0))]
     Missing(Vec<MissingHost>),
     /// There are fewer hosts than there must be.
-    #[error("{there} host{} there, at least {min} must be", if *there == 1 { " is" } else { "s are" })]
+    #[error("{there} host{} online, but at least {min} are required", if *there == 1 { " is" } else { "s are" })]
     TooFew { there: usize, min: usize },
     /// None of those that should deploy first is there.
-    #[error("no canary is there: {}", listed(canaries, NAMED_MAX))]
+    #[error("no canary is online: {}", listed(canaries, NAMED_MAX))]
     NoCanary { canaries: Vec<String> },
 }
 
@@ -300,7 +300,7 @@ mod tests {
             canaries: vec!["db".to_owned(), "a".to_owned()],
             ..HostRules::default()
         };
-        insta::assert_snapshot!(said(&rules, &cluster(&[("b", "web")], &[])), @"1 host is there, at least 2 must be; no canary is there: db, a");
+        insta::assert_snapshot!(said(&rules, &cluster(&[("b", "web")], &[])), @"1 host is online, but at least 2 are required; no canary is online: db, a");
         let reading = cluster(&[("a", "web"), ("b", "db"), ("c", "web")], &[]);
         assert_eq!(said(&rules, &reading), "");
         let rollout = rules

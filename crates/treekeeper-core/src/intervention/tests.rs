@@ -253,13 +253,13 @@ fn a_lost_reply_of_a_stop_is_decided_by_reading() {
     read Versions
     write /hosts@7 {"note":1,"version":null}, /treekeeper/state@3 stop {"at":"2026-01-02T03:04:05Z","by":"ops@bastion","hosts_data_version":8,"reason":null,"replaced":"\"v1\""}, pin null
     reopen Versions
-    unknown: the connection broke while the version was set, and it is not what was to be set
+    unknown: the connection was lost while setting the version, and the version now has a different value
     "#);
     assert_snapshot!(conversation(stop(None), &[running, lost(), lost()]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":null}, /treekeeper/state@3 stop {"at":"2026-01-02T03:04:05Z","by":"ops@bastion","hosts_data_version":8,"reason":null,"replaced":"\"v1\""}, pin null
     reopen Versions
-    unknown: the connection broke while the version was set, and it is not what was to be set
+    unknown: the connection was lost while setting the version, and the version now has a different value
     "#);
 }
 
@@ -277,11 +277,11 @@ fn whoever_was_faster_is_read_again_but_not_for_ever() {
         said.lines().filter(|line| line.starts_with("write")).count(),
         TRIES_MAX
     );
-    assert_snapshot!(said.lines().last().unwrap(), @"failed: setting the version failed: others changed it 5 times in a row");
+    assert_snapshot!(said.lines().last().unwrap(), @"failed: cannot set the version: other clients changed it 5 times in a row");
     assert_snapshot!(conversation(Command::Pause, &[running, Answer::Refused(OpFault::NoAuth)]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":false}, /treekeeper/state@3 stop null, pin null
-    failed: ZooKeeper denies setting the version
+    failed: permission denied when setting the version
     "#);
 }
 
@@ -318,7 +318,7 @@ fn a_resume_puts_back_what_the_stop_replaced() {
     "#);
     assert_snapshot!(conversation(named(false), &[Cluster::at("\"v1\"").answer()]), @"
     read Versions
-    refused[TK1117]: the tree is that of c0ffeec0ffee, which was deployed last, and not of the version that you name
+    refused[TK1117]: the live tree is at c0ffeec0ffee, the last deployed commit, and not at the requested version
     ");
     let applying =
         Cluster::at("null").with_state(|state| state.phase = crate::model::cluster::Phase::Applying);
@@ -337,11 +337,11 @@ fn what_can_not_be_resumed_or_paused_is_refused() {
     ");
     assert_snapshot!(conversation(RESUME, &[Cluster::without_state("null").answer()]), @"
     read Versions
-    refused[TK1117]: no version to go back to is recorded
+    refused[TK1117]: no previous version is recorded
     ");
     assert_snapshot!(conversation(Command::Pause, &[Cluster::at("null").answer()]), @"
     read Versions
-    refused[TK1001]: the cluster is stopped, and a pause would lift that
+    refused[TK1001]: the cluster is stopped, and pausing would lift the stop
     ");
     assert_snapshot!(conversation(Command::Pause, &[Cluster::at("false").answer()]), @"
     read Versions
@@ -381,7 +381,7 @@ fn an_unpin_leaves_the_version_alone() {
     read Versions
     write /hosts@7 {"note":1,"version":"v1"}, /treekeeper/state@3 stop null, pin null
     reopen Versions
-    unknown: the connection broke while the pin was lifted, and it is still there
+    unknown: the connection was lost while unpinning, and the cluster is still pinned
     "#);
     assert_snapshot!(conversation(Command::Unpin, &[pinned.answer(), lost(), Cluster::at("\"v1\"").answer()]), @r#"
     read Versions

@@ -49,7 +49,8 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
             },
             secondary: None,
             help: Some(
-                "correct the path, or define the znode; if it only exists live, all is right".to_owned(),
+                "correct the path or define the znode; ignore this warning if an application \
+                 creates the znode".to_owned(),
             ),
         })
     };
@@ -61,11 +62,11 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
 fn message(link: &Dangling) -> String {
     match root_cause(&link.why) {
         LinkError::NoNode { missing, .. } => {
-            format!("this link leads nowhere: no tree file defines {missing}")
+            format!("broken link: no tree file defines {missing}")
         }
-        LinkError::LinkLoop(_) => "this link leads in a circle".to_owned(),
-        LinkError::NoKey(key) => format!("this link leads nowhere: the znode there has no property {key}"),
-        other => format!("this link leads nowhere: {other}"),
+        LinkError::LinkLoop(_) => "this link is circular".to_owned(),
+        LinkError::NoKey(key) => format!("broken link: the target has no property {key}"),
+        other => format!("broken link: {other}"),
     }
 }
 
@@ -171,12 +172,12 @@ mod tests {
             ("a.zk", "/a\n  b -> /c/d\n  x -> y\n  y -> x\n  up -> ../c\n  n => /c n\n  m => /c/d/e m\n"),
             ("c.zk", "/c\n  k = 1\n  l -> /a/b\n"),
         ]), @"
-        a.zk:2:3 this link leads nowhere: no tree file defines /c/d
-        a.zk:3:3 this link leads in a circle
-        a.zk:4:3 this link leads in a circle
-        a.zk:6:3 this link leads nowhere: the znode there has no property n
-        a.zk:7:3 this link leads nowhere: no tree file defines /c/d
-        c.zk:3:3 this link leads nowhere: no tree file defines /c/d
+        a.zk:2:3 broken link: no tree file defines /c/d
+        a.zk:3:3 this link is circular
+        a.zk:4:3 this link is circular
+        a.zk:6:3 broken link: the target has no property n
+        a.zk:7:3 broken link: no tree file defines /c/d
+        c.zk:3:3 broken link: no tree file defines /c/d
         ");
     }
 

@@ -45,22 +45,22 @@ fn with(diagnostic: Diagnostic, secondary: Option<Label>, help: impl Into<String
 
 /// A node in a reserved root.
 pub(super) fn reserved(sources: &Sources, place: Place, root: &str) -> Diagnostic {
-    let message = format!("the top-level node /{root} is reserved");
+    let message = format!("the top-level znode /{root} is reserved");
     let names = RESERVED_ROOTS.map(|name| format!("/{name}")).join(", ");
     with(
         diagnostic(
             Code::RESERVED_NODE,
             message,
-            label(sources, place, "no tree file may define it"),
+            label(sources, place, "cannot be defined in a tree file"),
         ),
         None,
-        format!("reserved are {names}: choose another name"),
+        format!("choose another name; the reserved names are {names}"),
     )
 }
 
 /// A top-level node that two `.zk` files define.
 pub(super) fn root_twice(sources: &Sources, place: Place, first: Place, name: &str) -> Diagnostic {
-    let message = format!("the top-level node /{name} is defined by two .zk files");
+    let message = format!("the top-level znode /{name} is defined in two .zk files");
     let secondary = label(sources, first, "first defined here");
     with(
         diagnostic(
@@ -69,7 +69,7 @@ pub(super) fn root_twice(sources: &Sources, place: Place, first: Place, name: &s
             label(sources, place, "defined again here"),
         ),
         Some(secondary),
-        "join the two definitions, or rename this file to .zkx to lay it over the other",
+        "merge the two definitions, or rename this file to .zkx to make it an overlay",
     )
 }
 
@@ -90,7 +90,7 @@ pub(super) fn overlays_differ(
             label(sources, place, "set to another value here"),
         ),
         Some(secondary),
-        "leave the property to one of the two files",
+        "set the property in only one of the two files",
     )
 }
 
@@ -104,13 +104,13 @@ pub(super) fn parent_missing(sources: &Sources, place: Place, path: &str, parent
             label(sources, place, format!("no file defines {parent}")),
         ),
         None,
-        format!("define {parent} in this file, and write this node below it"),
+        format!("define {parent} in this file, and indent this znode below it"),
     )
 }
 
 /// A node that is written twice because one of the two is written as a path.
 pub(super) fn node_twice(sources: &Sources, place: Place, first: Place, path: &str) -> Diagnostic {
-    let message = format!("the node {path} is defined twice");
+    let message = format!("the znode {path} is defined twice");
     let secondary = label(sources, first, "first defined here");
     with(
         diagnostic(
@@ -119,13 +119,13 @@ pub(super) fn node_twice(sources: &Sources, place: Place, first: Place, path: &s
             label(sources, place, "defined again here"),
         ),
         Some(secondary),
-        "join the two definitions",
+        "merge the two definitions",
     )
 }
 
 /// A node whose name holds nothing but slashes.
 pub(super) fn nameless(sources: &Sources, place: Place) -> Diagnostic {
-    let message = "a node has no name".to_owned();
+    let message = "a znode has no name".to_owned();
     with(
         diagnostic(Code::BAD_NAME, message, label(sources, place, "only slashes")),
         None,
@@ -161,15 +161,15 @@ impl Limit {
             Limit::Data => (
                 Code::DATA_TOO_LONG,
                 "node_data_bytes",
-                format!("the data of {path} have {actual} bytes"),
+                format!("the data of {path} has {actual} bytes"),
             ),
             Limit::ChildNames => (
                 Code::CHILD_NAMES_TOO_LONG,
                 "child_names_bytes",
-                format!("the names of the children of {path} have {actual} bytes"),
+                format!("the names of the children of {path} total {actual} bytes"),
             ),
         };
-        (code, message, format!("the limit is configured as limits.{key}"))
+        (code, message, format!("the limit is set by limits.{key}"))
     }
 }
 
@@ -182,7 +182,7 @@ pub(super) fn limit(
     (actual, allowed): (usize, usize),
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(path, actual);
-    let label = label(sources, place, format!("at most {allowed} are allowed"));
+    let label = label(sources, place, format!("the limit is {allowed}"));
     with(diagnostic(code, message, label), None, help)
 }
 
@@ -192,11 +192,11 @@ pub(super) fn not_encodable(sources: &Sources, place: Place, path: &str, error: 
     let (code, help) = match error {
         EncodeError::StringValueNotBytes => (
             Code::LONE_STRING_VALUE,
-            "write a string without the prefix u, or add another property",
+            "remove the string's u prefix, or add another property",
         ),
         EncodeError::NotUtf8 { .. } => (
             Code::BYTES_BESIDE_PROPERTIES,
-            "leave out the bytes that are not UTF-8, or make it the only property",
+            "remove the bytes that are not UTF-8, or make it the only property",
         ),
     };
     with(

@@ -162,15 +162,15 @@ fn overlays_that_differ_are_refused_with_both_places() {
     TK0303 two overlays set a of /foo to different values
       at y.zkx:2 `a` set to another value here
       and x.zkx:2 `a` first set here
-      help: leave the property to one of the two files
+      help: set the property in only one of the two files
     TK0303 two overlays set l -> of /foo to different values
       at y.zkx:4 `l` set to another value here
       and x.zkx:4 `l` first set here
-      help: leave the property to one of the two files
+      help: set the property in only one of the two files
     TK0303 two overlays set n of /foo to different values
       at y.zkx:3 `n` set to another value here
       and x.zkx:3 `n` first set here
-      help: leave the property to one of the two files
+      help: set the property in only one of the two files
     ");
 }
 
@@ -181,28 +181,28 @@ fn every_mistake_of_every_file_is_reported() {
         ("b.zk", "/bar\n/foo\n  /quux\n/p/q\n"),
         ("x.zkx", "/hosts-lock\n/bar\n  string_value = 7\n  /c\n    string_value = \"text\"\n"),
     ]), @r#"
-    TK0301 the top-level node /treekeeper is reserved
-      at a.zk:4 `/treekeeper/x` no tree file may define it
-      help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
-    TK0301 the top-level node /hosts is reserved
-      at a.zk:2 `/hosts` no tree file may define it
-      help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
-    TK0302 the top-level node /foo is defined by two .zk files
+    TK0301 the top-level znode /treekeeper is reserved
+      at a.zk:4 `/treekeeper/x` cannot be defined in a tree file
+      help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
+    TK0301 the top-level znode /hosts is reserved
+      at a.zk:2 `/hosts` cannot be defined in a tree file
+      help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
+    TK0302 the top-level znode /foo is defined in two .zk files
       at b.zk:2 `/foo` defined again here
       and a.zk:1 `/foo` first defined here
-      help: join the two definitions, or rename this file to .zkx to lay it over the other
+      help: merge the two definitions, or rename this file to .zkx to make it an overlay
     TK0304 the parent of /p/q is not defined
       at b.zk:4 `/p/q` no file defines /p
-      help: define /p in this file, and write this node below it
-    TK0301 the top-level node /hosts-lock is reserved
-      at x.zkx:1 `/hosts-lock` no tree file may define it
-      help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+      help: define /p in this file, and indent this znode below it
+    TK0301 the top-level znode /hosts-lock is reserved
+      at x.zkx:1 `/hosts-lock` cannot be defined in a tree file
+      help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
     TK0113 the properties of /bar cannot be stored: a lone string_value must be a byte string
       at x.zkx:3 `string_value` this one
-      help: write a string without the prefix u, or add another property
+      help: remove the string's u prefix, or add another property
     TK0113 the properties of /bar/c cannot be stored: a lone string_value must be a byte string
       at x.zkx:5 `string_value` this one
-      help: write a string without the prefix u, or add another property
+      help: remove the string's u prefix, or add another property
     "#);
 }
 
@@ -228,17 +228,17 @@ fn duplicates_through_paths_are_refused() {
         ("a.zk", "/a\n  /b\n/a/b\n//\n"),
         ("x.zkx", "/c\n  /d\n/c/d\n  p = 1\n"),
     ]), @"
-    TK0108 a node has no name
+    TK0108 a znode has no name
       at a.zk:4 `//` only slashes
       help: write the name after the slash
-    TK0305 the node /a/b is defined twice
+    TK0305 the znode /a/b is defined twice
       at a.zk:3 `/a/b` defined again here
       and a.zk:2 `/b` first defined here
-      help: join the two definitions
-    TK0305 the node /c/d is defined twice
+      help: merge the two definitions
+    TK0305 the znode /c/d is defined twice
       at x.zkx:3 `/c/d` defined again here
       and x.zkx:2 `/d` first defined here
-      help: join the two definitions
+      help: merge the two definitions
     ");
 }
 
@@ -303,20 +303,20 @@ fn each_limit_holds_to_the_last_byte() {
     ];
     insta::assert_snapshot!(below.concat(), @"
     TK0405 the files define 4 znodes
-      at a.zk:5 `/gh` at most 3 are allowed
-      help: the limit is configured as limits.znodes
+      at a.zk:5 `/gh` the limit is 3
+      help: the limit is set by limits.znodes
     TK0403 /ab/cd/ef is 3 levels deep
-      at a.zk:4 `/ef` at most 2 are allowed
-      help: the limit is configured as limits.depth
+      at a.zk:4 `/ef` the limit is 2
+      help: the limit is set by limits.depth
     TK0404 the path /ab/cd/ef has 9 bytes
-      at a.zk:4 `/ef` at most 8 are allowed
-      help: the limit is configured as limits.path_bytes
-    TK0406 the data of /ab have 7 bytes
-      at a.zk:1 `/ab` at most 6 are allowed
-      help: the limit is configured as limits.node_data_bytes
-    TK0407 the names of the children of /ab have 4 bytes
-      at a.zk:1 `/ab` at most 3 are allowed
-      help: the limit is configured as limits.child_names_bytes
+      at a.zk:4 `/ef` the limit is 8
+      help: the limit is set by limits.path_bytes
+    TK0406 the data of /ab has 7 bytes
+      at a.zk:1 `/ab` the limit is 6
+      help: the limit is set by limits.node_data_bytes
+    TK0407 the names of the children of /ab total 4 bytes
+      at a.zk:1 `/ab` the limit is 3
+      help: the limit is set by limits.child_names_bytes
     ");
 }
 
@@ -328,7 +328,7 @@ fn bytes_that_are_no_text_are_refused_where_json_needs_text() {
     ]), @r#"
     TK0114 the properties of /a cannot be stored: the byte string in "string_value" is not UTF-8
       at a.zk:2 `string_value` this one
-      help: leave out the bytes that are not UTF-8, or make it the only property
+      help: remove the bytes that are not UTF-8, or make it the only property
     "#);
 }
 

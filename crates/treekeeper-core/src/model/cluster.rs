@@ -45,13 +45,13 @@ pub const INITIAL_VERSION: &str = "initial";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostsFault {
     /// The data are not a JSON object.
-    #[error("holds data that are not a JSON object")]
+    #[error("holds data that is not a JSON object")]
     NotProperties,
     /// There is no `version`.
     #[error("has no version")]
     NoVersion,
     /// The version is true, a list or an object.
-    #[error("has the version {0}, which is neither a string, a number, None nor False")]
+    #[error("has the version {0}, which is not a string, a number, None or False")]
     Invalid(ClusterVersion),
 }
 

@@ -106,7 +106,7 @@ impl Entry {
         match entry.schema {
             HISTORY_SCHEMA => Ok(entry),
             other => Err(format!(
-                "its schema is {other}, this release reads {HISTORY_SCHEMA}"
+                "its schema is {other}, but this release reads {HISTORY_SCHEMA}"
             )),
         }
     }
@@ -280,7 +280,7 @@ mod tests {
         assert_eq!(Entry::read(&entry.to_bytes()), Ok(entry));
         assert_eq!(
             Entry::read(br#"{"schema":2,"commit":"c","at":"","by":"","sync_id":"","kind":"sync","created":0,"changed":0,"deleted":0}"#).unwrap_err(),
-            "its schema is 2, this release reads 1"
+            "its schema is 2, but this release reads 1"
         );
     }
 }

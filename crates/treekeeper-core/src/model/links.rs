@@ -31,7 +31,7 @@ pub enum LinkError {
         link: Option<Box<(String, String)>>,
     },
     /// Links lead back to where they were.
-    #[error("links lead in a circle: {}", .0.join(" -> "))]
+    #[error("circular links: {}", .0.join(" -> "))]
     LinkLoop(Vec<String>),
     /// A property link that leads nowhere.
     #[error("the property link {key:?} cannot be followed")]

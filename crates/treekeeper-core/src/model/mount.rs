@@ -170,19 +170,19 @@ fn is_no(value: &bool) -> bool {
 /// Why a mount can't be one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MountFault {
-    #[error("`at` is not a znode's path, such as /configs/shop: {0}")]
+    #[error("`at` must be a znode path, such as /configs/shop: {0}")]
     At(PathError),
-    #[error("`at` is the root: mount each directory at a znode of its own")]
+    #[error("`at` cannot be the root: mount each directory at its own znode")]
     Root,
-    #[error("`from` names no directory and no file")]
+    #[error("`from` must name a directory or a file")]
     From,
     #[error("{0:?} in `ignore`: {1}")]
     Pattern(String, PatternFault),
-    #[error("{0:?} in `profiles` is not the name of one profile")]
+    #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
-    #[error("`separator` and `profiles` are for layout `leaves`, and `ignore` for `files`")]
+    #[error("`separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`")]
     OfOtherLayout,
-    #[error("`ignore` has {0} patterns, at most {IGNORE_MAX} are taken")]
+    #[error("`ignore` has {0} patterns; the limit is {IGNORE_MAX}")]
     TooManyPatterns(usize),
 }
 
@@ -258,7 +258,7 @@ pub struct FilePattern {
 /// Why a text is no pattern of files.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatternFault {
-    #[error("of the patterns of .gitignore only those of names, * and ** are taken")]
+    #[error("of the .gitignore syntax, only names, * and ** are supported")]
     NotTaken,
     #[error("{0}")]
     Glob(GlobError),
@@ -346,15 +346,15 @@ mod tests {
             refused("/a", "x", r#","profiles":[]"#),
             read(r#"{"at":"/a","from":"x","layout":"leaves","profiles":["a,b"]}"#).unwrap_err(),
         ].join("\n"), @r#"
-        `at` is not a znode's path, such as /configs/shop: path does not start with /
-        `at` is not a znode's path, such as /configs/shop: ".." cannot be the name of a znode
-        `at` is the root: mount each directory at a znode of its own
-        `from` names no directory and no file
-        "!b" in `ignore`: of the patterns of .gitignore only those of names, * and ** are taken
-        "b**" in `ignore`: ** matches complete names only, as in /roles/**
-        `separator` and `profiles` are for layout `leaves`, and `ignore` for `files`
-        `separator` and `profiles` are for layout `leaves`, and `ignore` for `files`
-        "a,b" in `profiles` is not the name of one profile
+        `at` must be a znode path, such as /configs/shop: path does not start with /
+        `at` must be a znode path, such as /configs/shop: ".." is not a valid znode name
+        `at` cannot be the root: mount each directory at its own znode
+        `from` must name a directory or a file
+        "!b" in `ignore`: of the .gitignore syntax, only names, * and ** are supported
+        "b**" in `ignore`: ** must be a whole segment, as in /roles/**
+        `separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`
+        "a,b" in `profiles` is not a single profile name
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {
             let mount = read(&format!(r#"{{"at":"/a","from":"{from}","layout":"files"}}"#)).unwrap();

@@ -29,10 +29,10 @@ pub enum PathError {
     #[error("a name in the path is empty")]
     EmptyName,
     /// `.` or `..` as a name.
-    #[error("{0:?} cannot be the name of a znode")]
+    #[error("{0:?} is not a valid znode name")]
     RelativeName(String),
     /// A character that servers refuse, or that could deceive a reader of the path.
-    #[error("character U+{0:04X} cannot be in the name of a znode")]
+    #[error("character U+{0:04X} is not allowed in a znode name")]
     Character(u32),
 }
 

@@ -66,7 +66,7 @@ impl Pause {
         let (what, are) = self.what();
         match self.hold.until() {
             Some(until) if until <= now => {
-                printable(&format!("{what} {are} not paused any more.")).into_owned()
+                printable(&format!("{what} {are} no longer paused.")).into_owned()
             }
             _ => self.reported(),
         }
@@ -89,9 +89,9 @@ impl Pause {
     fn what(&self) -> (String, &'static str) {
         match &self.hold {
             Hold::Hosts => ("The hosts".to_owned(), "are"),
-            Hold::Sync { .. } => ("Syncs by daemons".to_owned(), "are"),
+            Hold::Sync { .. } => ("Automatic syncs".to_owned(), "are"),
             Hold::Heal { path: None, .. } => ("Healing".to_owned(), "is"),
-            Hold::Heal { path: Some(path), .. } => (format!("Healing of {path}"), "is"),
+            Hold::Heal { path: Some(path), .. } => (format!("Self-healing of {path}"), "is"),
         }
     }
 

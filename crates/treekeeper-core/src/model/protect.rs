@@ -25,16 +25,16 @@ pub struct Glob(Box<str>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GlobError {
     /// It does not begin with a slash.
-    #[error("a glob begins with a slash, such as /roles/**")]
+    #[error("a glob must begin with a slash, such as /roles/**")]
     NotAbsolute,
     /// There is an empty name in it.
-    #[error("there is nothing between two slashes, or after the last one")]
+    #[error("a glob cannot have an empty segment or a trailing slash")]
     EmptyName,
     /// `**` is only a part of a name.
-    #[error("** matches complete names only, as in /roles/**")]
+    #[error("** must be a whole segment, as in /roles/**")]
     PartOfAName,
     /// It is too long.
-    #[error("a glob has at most {GLOB_BYTES_MAX} bytes")]
+    #[error("a glob is limited to {GLOB_BYTES_MAX} bytes")]
     TooLong,
 }
 
@@ -146,10 +146,10 @@ pub(super) fn name_matches(pattern: &[u8], name: &[u8]) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Display)]
 pub enum ProtectedBy {
     /// `protect` of `[delete]` in the configuration of the machine that syncs.
-    #[strum(to_string = "in [delete] of the configuration")]
+    #[strum(to_string = "in [delete] of the machine configuration")]
     Configuration,
     /// The repository's own `treekeeper.toml` at the commit that is to be deployed.
-    #[strum(to_string = "in treekeeper.toml of the repository")]
+    #[strum(to_string = "in the repository file")]
     Repository,
     /// What the cluster remembers of the commit that was applied last.
     #[strum(to_string = "since the deployed commit")]

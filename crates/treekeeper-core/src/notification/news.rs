@@ -65,7 +65,7 @@ impl Said {
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
                     say(
                         Event::Resumed,
-                        "The cluster is not stopped any more.",
+                        "The cluster is no longer stopped.",
                         &report.commit,
                     );
                 }
@@ -122,7 +122,7 @@ fn lasting(report: &DaemonReport, now: Timestamp) -> [(Event, Option<bool>, Stri
         _ => String::new(),
     };
     let contested = format!(
-        "Something changes {} back after every heal.",
+        "Another client keeps changing {} after every heal.",
         listed(&report.contested, NAMED_MAX)
     );
     let stalled = match report.state {
@@ -136,7 +136,7 @@ fn lasting(report: &DaemonReport, now: Timestamp) -> [(Event, Option<bool>, Stri
     let is_git_stale = since
         .parse::<Timestamp>()
         .is_ok_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
-    let git_away = format!("Git has not answered since {since}.");
+    let git_away = format!("Git has been unreachable since {since}.");
     [
         (Event::Stopped, Some(is_stopped), report.sentence.clone()),
         (Event::Drift, drift, drifted),

@@ -68,7 +68,7 @@ pub(super) fn statuses(
     let overtaken = before
         .filter(|before| before.commit != status.commit && before.progress == Progress::Pending)
         .map(|before| CommitStatus {
-            text: format!("Overtaken by {}.", short(Some(&status.commit))),
+            text: format!("Superseded by {}.", short(Some(&status.commit))),
             progress: Progress::Overtaken,
             ..before
         });
@@ -84,16 +84,16 @@ fn status(report: &DaemonReport, until: Until) -> Option<CommitStatus> {
     let reason = report.blockers.first().unwrap_or(&report.sentence);
     let (progress, text) = match is_deployed {
         true if until == Until::Applied => (Progress::Success, "Deployed."),
-        true if is_held => (Progress::Pending, "Deployed; hosts are held."),
+        true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
         true if report.hosts.iter().any(|host| host.behind) => {
-            (Progress::Pending, "Deployed; hosts are on their way.")
+            (Progress::Pending, "Deployed; hosts are converging.")
         }
         true if report.hosts.is_empty() => (Progress::Success, "Deployed."),
-        true => (Progress::Success, "Deployed, and on all hosts."),
+        true => (Progress::Success, "Deployed to all hosts."),
         false if report.state == Condition::Blocked && !report.waits_for_hosts => {
             (Progress::Failure, reason.as_str())
         }
-        false => (Progress::Pending, "Waits to be deployed."),
+        false => (Progress::Pending, "Waiting to be deployed."),
     };
     Some(CommitStatus {
         commit,

@@ -92,16 +92,16 @@ fn every_event_is_said_once_when_it_begins() {
     state.contested = vec!["/a".to_owned()];
     insta::assert_snapshot!(said(&state), @"
     2-drift: The tree has drifted: 2 changed, 0 missing, 0 extra.
-    2-contested: Something changes /a back after every heal.
+    2-contested: Another client keeps changing /a after every heal.
     ");
     state.state = Condition::Stopped;
     state.sentence = "ALL STOP, by jim.".to_owned();
     insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by jim.");
     state = report(OLD);
-    insta::assert_snapshot!(said(&state), @"4-resumed: The cluster is not stopped any more.");
+    insta::assert_snapshot!(said(&state), @"4-resumed: The cluster is no longer stopped.");
     state.state = Condition::Stalled;
-    state.sentence = "No success for ten minutes: git is away.".to_owned();
-    insta::assert_snapshot!(said(&state), @"5-stalled: No success for ten minutes: git is away.");
+    state.sentence = "No successful reconciliation for ten minutes: git is away.".to_owned();
+    insta::assert_snapshot!(said(&state), @"5-stalled: No successful reconciliation for ten minutes: git is away.");
     state = report(NEW);
     state.hosts = vec![host("a", true, Some("disk\u{7} full")), host("b", false, None)];
     insta::assert_snapshot!(said(&state), @r"
@@ -137,7 +137,7 @@ fn git_may_be_away_for_a_while() {
     state.git_stale_since = Some("2026-01-02T03:05:01Z".to_owned());
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"1-synced: Deployed 0defaced0def.");
     state.git_stale_since = Some("2026-01-02T03:05:00Z".to_owned());
-    insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-git-stale: Git has not answered since 2026-01-02T03:05:00Z.");
+    insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-git-stale: Git has been unreachable since 2026-01-02T03:05:00Z.");
     state.git_stale_since = None;
     assert_eq!(said(&mut outbox, &sink, &state), "");
 }
@@ -161,18 +161,18 @@ fn a_commit_has_a_status_until_its_last_word() {
     insta::assert_snapshot!(said(&state), @"0def Success: Deployed.");
     state.target = Some(NEW.to_owned());
     state.state = Condition::Pending;
-    insta::assert_snapshot!(said(&state), @"feed Pending: Waits to be deployed.");
+    insta::assert_snapshot!(said(&state), @"feed Pending: Waiting to be deployed.");
     state.state = Condition::Blocked;
     state.blockers = vec!["x".repeat(500)];
     assert!(said(&state).len() < 160);
     state = report(NEW);
     state.hosts = vec![host("a", true, None)];
-    insta::assert_snapshot!(said(&state), @"feed Pending: Deployed; hosts are on their way.");
+    insta::assert_snapshot!(said(&state), @"feed Pending: Deployed; hosts are converging.");
     state = report(OLD);
     state.hosts = vec![host("a", false, None)];
     insta::assert_snapshot!(said(&state), @"
     feed Overtaken: Overtaken by 0defaced0def.
-    0def Success: Deployed, and on all hosts.
+    0def Success: Deployed to all hosts.
     ");
 }
 

@@ -130,28 +130,28 @@ pub enum Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpFault {
     /// The node, or a parent to create in, is not there.
-    #[error("the node is gone")]
+    #[error("the znode no longer exists")]
     NoNode,
     /// The node is already there.
-    #[error("the node exists already")]
+    #[error("the znode already exists")]
     NodeExists,
     /// The node was changed.
-    #[error("the node was changed meanwhile")]
+    #[error("the znode was modified concurrently")]
     BadVersion,
     /// The node to delete has children.
-    #[error("the node has children")]
+    #[error("the znode has children")]
     NotEmpty,
     /// The ACL denies it.
     #[error("the ACL denies it")]
     NoAuth,
     /// The parent is ephemeral.
-    #[error("ephemeral nodes have no children")]
+    #[error("ephemeral znodes cannot have children")]
     NoChildrenForEphemerals,
     /// A quota of the node or of one above it would be exceeded.
     #[error("a quota would be exceeded")]
     Quota,
     /// The server does not know a scheme or an id of the ACL.
-    #[error("the server does not take the ACL")]
+    #[error("the server rejects the ACL")]
     InvalidAcl,
     /// Anything else.
     #[error("{0}")]

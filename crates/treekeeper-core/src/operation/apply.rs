@@ -252,7 +252,7 @@ impl Operation {
             Goal::Sync => ", which is marked as incomplete",
             Goal::Edit(_) => "",
         };
-        Some(format!("{step} of {steps} batches are in the tree{marked}"))
+        Some(format!("{step} of {steps} batches were applied{marked}"))
     }
 
     /// Ends because policies, or ALL STOP, forbid continuing; what has landed is still reported.
@@ -284,7 +284,7 @@ impl Operation {
     /// Ends because the lock was taken away.
     pub(super) fn lock_lost(&mut self) -> Request {
         self.candidates.clear();
-        let failure = Failure::new("the cluster lock was taken away while the plan was applied");
+        let failure = Failure::new("the cluster lock was lost while the plan was being applied");
         let failure = failure.with_code(Code::LOCK_LOST);
         self.fail(match self.attempt.progress {
             None => failure.with_remedy(Again::WithTheLock),
@@ -326,7 +326,8 @@ impl Operation {
         let shown = crate::model::printable(place).into_owned();
         Some(self.fail(
             Failure::new(format!(
-                "others kept changing the tree: {REPLANS_MAX} plans were overtaken, the last one at {shown}"
+                "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \
+                 last one at {shown}"
             ))
             .with_code(Code::PLAN_STALE)
             .with_remedy(Again::WithoutTheWriter),
@@ -342,7 +343,7 @@ impl Operation {
         Some(
             self.fail(
                 Failure::new(format!(
-                    "the plan was sent {} times, and the connection broke again",
+                    "the plan was sent {} times, and the connection was lost each time",
                     self.attempt.replans
                 ))
                 .with_kind(FailureKind::ConnectionBreaks)

@@ -30,7 +30,8 @@ impl Operation {
         let named = listed(&named.collect::<Vec<_>>(), NAMED_MAX);
         let verb = if managed.len() == 1 { "is" } else { "are" };
         self.receipt.notes.push(format!(
-            "{named} {verb} managed: what differs from {commit:.12} there is drift, and a later sync undoes it"
+            "{named} {verb} managed: any difference from {commit:.12} there is drift, and a \
+             later sync reverts it"
         ));
     }
 }

@@ -55,7 +55,7 @@ impl fmt::Display for LockHeld {
         }
         match self.waited.as_secs() {
             0 if self.waited.is_zero() => Ok(()),
-            seconds => write!(formatter, ", still after {seconds} s of waiting"),
+            seconds => write!(formatter, ", even after waiting {seconds} s"),
         }
     }
 }
@@ -72,10 +72,10 @@ fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for
             "{path} (session 0x{session:x}, data {data}) for {}",
             Span(held_for)
         ),
-        None if holder.is_hidden => write!(formatter, "{path}, which may not be read"),
+        None if holder.is_hidden => write!(formatter, "{path}, which cannot be read"),
         None => write!(
             formatter,
-            "{path}, left by hand (not ephemeral: it will never expire; data {data})"
+            "{path}, created manually (not ephemeral, so it will never expire; data {data})"
         ),
     }
 }
@@ -133,7 +133,7 @@ mod tests {
         Candidate(AwaitOrBreak("/hosts-lock/a__lock__0000000001"))
         "#);
         insta::assert_snapshot!(said(alice, None, 90_000), @r#"
-        the lock is held by /hosts-lock/a__lock__0000000001, left by hand (not ephemeral: it will never expire; data "{\"by\":\"alice@ops-1\",\"pid\":25339}")
+        the lock is held by /hosts-lock/a__lock__0000000001, created manually (not ephemeral, so it will never expire; data "{\"by\":\"alice@ops-1\",\"pid\":25339}")
         Candidate(Break("/hosts-lock/a__lock__0000000001"))
         "#);
     }

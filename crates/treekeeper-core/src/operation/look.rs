@@ -68,7 +68,7 @@ impl Operation {
         if !self.files.names.is_empty() || is_deployed || !self.possible_orphans().is_empty() {
             return None;
         }
-        let mut message = format!("there is no tree file in commit {revision:.12}");
+        let mut message = format!("commit {revision:.12} has no tree files");
         if let Some(almost) = self.files.unread.first() {
             message += &format!(": {} is not read", printable(almost));
         }
@@ -173,7 +173,7 @@ impl Operation {
 
     fn is_for_hosts(&self) -> Failure {
         let hosts = &self.cluster.hosts_path;
-        Failure::new(format!("{hosts} is the hosts' znode: no tree file may define it"))
+        Failure::new(format!("{hosts} is the hosts znode, and cannot be defined in a tree file"))
             .with_code(Code::RESERVED)
     }
 

@@ -84,9 +84,9 @@ impl Operation {
                 self.not_all_applied(held, cluster, now)
             }
             // A lock that was still held at the barrier was taken away before the state was read.
-            Fate::Superseded => self.superseded("the cluster lock was taken away"),
+            Fate::Superseded => self.superseded("the cluster lock was lost"),
             Fate::Unknown if held => self.unknown_fate("a reply was lost"),
-            Fate::Unknown => self.unknown_fate("the cluster lock was taken away"),
+            Fate::Unknown => self.unknown_fate("the cluster lock was lost"),
             Fate::Nothing => self.not_all_applied(held, cluster, now),
         }
     }
@@ -107,7 +107,7 @@ impl Operation {
         self.attempt.is_superseded = true;
         self.fail(
             Failure::new(format!(
-                "{why} while the plan was applied, and another sync has written since"
+                "{why} while the plan was being applied, and another sync has written since"
             ))
             .with_code(Code::SESSION_LOST)
             .with_remedy(Again::AtOnce),
@@ -118,7 +118,7 @@ impl Operation {
     fn unknown_fate(&mut self, why: &str) -> Request {
         self.end(Outcome::Unknown(
             Failure::new(format!(
-                "{why}, and /treekeeper/state no longer says what was written"
+                "{why}, and /treekeeper/state no longer records what was written"
             ))
             .with_code(Code::OUTCOME_UNKNOWN)
             .with_remedy(Look::Difference),
@@ -155,7 +155,7 @@ impl Operation {
             Fate::Part(step, steps) => {
                 self.attempt.progress = Some((step, steps));
                 self.fail(
-                    Failure::new("the session was lost while the plan was applied")
+                    Failure::new("the session was lost while the plan was being applied")
                         .with_code(Code::SESSION_LOST),
                 )
             }
@@ -185,7 +185,7 @@ impl Operation {
         }
         self.end(Outcome::Failed(
             Failure::new(
-                "the lock or the session was lost, and the edit is not, or not completely, in the tree",
+                "the lock or the session was lost, and the edit was not applied, or only in part",
             )
             .with_code(Code::SESSION_LOST)
             .with_remedy(Again::ForTheRest),
@@ -201,7 +201,7 @@ impl Operation {
             Stage::Reopening => {
                 self.candidates.clear();
                 self.end(Outcome::Unknown(
-                    Failure::new(format!("whether the plan was applied is not known: {failure}"))
+                    Failure::new(format!("it is unknown whether the plan was applied: {failure}"))
                         .with_code(Code::OUTCOME_UNKNOWN)
                         .with_remedy(Look::ClusterLater)
                         .with_cause(failure),
@@ -209,7 +209,7 @@ impl Operation {
             }
             Stage::ReadingBack => {
                 self.receipt.warnings.push(format!(
-                    "the plan was applied, but could not be read back: {failure}"
+                    "the plan was applied, but could not be verified: {failure}"
                 ));
                 self.finish()
             }
@@ -230,7 +230,8 @@ impl Operation {
     pub(super) fn read_back(&mut self, differing: Vec<ZnodePath>) -> Request {
         if let Some(first) = differing.first() {
             self.receipt.warnings.push(format!(
-                "{} znodes were changed by others since they were written, the first is {}",
+                "{} znodes were changed by other clients after they were written, starting with \
+                 {}",
                 differing.len(),
                 crate::model::printable(first.as_str())
             ));

@@ -33,8 +33,8 @@ impl fmt::Display for Restricted {
         };
         write!(formatter, "{first} {gets} the ACL {}; ", self.acl.join(", "))?;
         match self.readers.as_deref() {
-            None => write!(formatter, "everybody can read {them}"),
-            Some([]) => write!(formatter, "nobody can read {them}"),
+            None => write!(formatter, "anyone can read {them}"),
+            Some([]) => write!(formatter, "no client can read {them}"),
             Some(readers) => write!(
                 formatter,
                 "only {} can read {them}",
@@ -65,7 +65,7 @@ mod tests {
         ];
         let lines: Vec<String> = all.iter().map(ToString::to_string).collect();
         insta::assert_snapshot!(lines.join("\n"), @"
-        /a gets the ACL digest:keeper:cdrwa; everybody can read it
+        /a gets the ACL digest:keeper:cdrwa; anyone can read it
         /a and another new znode get the ACL digest:keeper:cdrwa; nobody can read them
         /a and 2 more new znodes get the ACL digest:keeper:cdrwa; only digest:keeper can read them
         /a and 8 more new znodes get the ACL digest:keeper:cdrwa; only ip:1, ip:2, ip:3 and 2 more can read them

@@ -32,13 +32,14 @@ impl Operation {
                 continue;
             }
             let message = format!(
-                "a tree file defines {shown}: a sync would delete what a running system keeps in {data}"
+                "a tree file defines {shown}: a sync would delete the runtime state in {data}"
             );
             return Some(
                 Failure::new(message)
                     .with_code(Code::RUN_TIME_ROOT)
                     .with_hint(format!(
-                        "rename the znode; if this is meant, add it to `allow` in [roots] of the configuration: allow = [\"{shown}\"]"
+                        "rename the znode; if this is intended, add it to [roots] in the \
+                         machine configuration: allow = [\"{shown}\"]"
                     )),
             );
         }

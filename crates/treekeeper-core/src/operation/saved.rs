@@ -142,7 +142,7 @@ impl Operation {
 fn conflict_words(place: &ZnodePath, cause: &OpFault) -> StaleItem {
     StaleItem::new(
         place.as_str(),
-        "no other write there while the plan is applied",
-        format!("another write: {cause}"),
+        "no concurrent write while the plan is applied",
+        format!("a concurrent write: {cause}"),
     )
 }

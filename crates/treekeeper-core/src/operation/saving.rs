@@ -37,13 +37,13 @@ pub struct Store {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, JsonSchema)]
 #[schemars(with = "String")]
 pub enum Unsaved {
-    #[error("backups are off ([backup] bytes_max = 0)")]
+    #[error("backups are disabled ([backup] bytes_max = 0)")]
     Off,
     #[error("the backup was declined")]
     Declined,
-    #[error("the backup does not fit into the {0} bytes of [backup] bytes_max")]
+    #[error("the backup exceeds the {0} bytes of [backup] bytes_max")]
     TooLarge(usize),
-    #[error("the backup would evict backup {0}, which is not completely restored")]
+    #[error("the backup would evict backup {0}, which has not been fully restored")]
     WouldEvict(u64),
     #[error("the backup cannot be written to {BACKUPS_PATH}: {}", printable(.0))]
     Unwritable(String),

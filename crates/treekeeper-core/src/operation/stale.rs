@@ -23,10 +23,12 @@ impl Stale {
     pub fn message(&self) -> String {
         match (self.is_done, self.items.len()) {
             (true, _) => {
-                "the plan is applied already: the cluster is at its commit, and the tree is as it would make it"
+                "the plan has already been applied: the cluster is at its commit, and the tree \
+                 matches"
             }
-            (_, 1) => "the plan is stale: what it was made against has changed",
-            _ => "the plan is stale: things that it was made against have changed",
+            (_, 1) => "the plan is stale: the cluster has changed since it was created",
+            _ => "the plan is stale: the cluster has changed in several places since it was \
+                 created",
         }
         .to_owned()
     }

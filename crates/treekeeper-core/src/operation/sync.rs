@@ -31,7 +31,7 @@ impl Operation {
         self.receipt.altered_by_hand = altered_by_hand(&cluster);
         if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
             self.receipt.notes.push(format!(
-                "{ROOTS_PATH} had {odd} names that no znode can have: they are skipped"
+                "skipped {odd} invalid znode names in {ROOTS_PATH}"
             ));
         }
         if cluster.version() == Ok(ClusterVersion::Stop) && cluster.hosts_node.is_some() {
@@ -388,7 +388,8 @@ impl Operation {
         }
         if self.attempt.progress.is_some() && !self.marker_stands() {
             return self.fail(
-                Failure::new("the version or the state was changed by others while batches were applied")
+                Failure::new("another client changed the version or the state while the batches were \
+                     being applied")
                     .with_code(Code::PLAN_STALE)
                     .with_remedy(Look::Cluster),
             );

@@ -85,7 +85,7 @@ impl Operation {
         let cluster = &self.cluster;
         let Some(own) = cluster.own_nodes() else {
             return Err(
-                Failure::new("the hosts' node or /treekeeper was removed before the plan was made")
+                Failure::new("the hosts znode or /treekeeper was deleted before the plan was created")
                     .with_code(Code::PLAN_STALE)
                     .with_remedy(Again::AtOnce),
             );

@@ -27,7 +27,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
     let bytes = cluster.hosts_node.as_ref().map_or(0, |node| node.bytes);
     if bytes > OWN_NODE_BYTES_MAX {
         let message = format!(
-            "{} has {bytes} bytes, more than {OWN_NODE_BYTES_MAX}",
+            "{} has {bytes} bytes; the limit is {OWN_NODE_BYTES_MAX}",
             cluster.hosts_path
         );
         let failure = Failure::new(message).with_code(Code::HOSTS_TOO_LONG);
@@ -44,7 +44,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
             let bad = state.protected.iter().find(|text| Glob::parse(text).is_err())?;
             Some(
                 Failure::new(format!(
-                    "cannot read /treekeeper/state: {} in `protected` is no glob",
+                    "cannot read /treekeeper/state: {} in `protected` is not a valid glob",
                     quoted(bad)
                 ))
                 .with_code(Code::STATE_UNREADABLE)

@@ -112,7 +112,7 @@ impl Wire {
 
 /// A change that fits into no request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a transaction that writes {path} would have {bytes} bytes, a server takes {bytes_max}")]
+#[error("a transaction that writes {path} would have {bytes} bytes; the server's limit is {bytes_max}")]
 pub struct TooLarge {
     pub path: ZnodePath,
     /// The bytes of a request that holds only this change and the fence.

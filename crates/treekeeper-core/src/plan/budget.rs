@@ -7,7 +7,7 @@ use std::fmt;
 use smart_default::SmartDefault;
 
 use super::Plan;
-use crate::model::ZnodePath;
+use crate::model::{ZnodePath, counted};
 
 /// Losses of one top-level znode that always pass, whatever part of it they are: small trees change as a whole.
 pub const ROOT_LOSSES_FREE: usize = 20;
@@ -106,42 +106,47 @@ impl Plan {
 }
 
 impl fmt::Display for OverBudget {
+    /// Names the limit that is exceeded: the percentage of a top-level znode if there is one, else the total.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (planned, percent) = (self.planned, self.budget.percent_max);
+        let exceeded = |(_, lost, all): &&(Box<str>, usize, usize)| !self.budget.covers(*lost, *all);
+        let Some((root, lost, all)) = self.roots.iter().find(exceeded) else {
+            let planned = counted(self.planned, "znode");
+            return write!(formatter, "the plan deletes {planned}; the limit is {}", self.budget.znodes_max);
+        };
+        let (root, percent) = (shown(root), percent(*lost, *all));
         match self.lost {
-            Lost::Znodes => {
-                let (plural, all) = (if planned == 1 { "" } else { "s" }, self.budget.znodes_max);
-                write!(
-                    formatter,
-                    "the plan deletes {planned} znode{plural}, the budget is {all} in all and {percent} % of a \
-                     top-level znode"
-                )
-            }
-            // Up to 20 always pass: there is no singular.
-            Lost::Properties => write!(
-                formatter,
-                "the plan removes {planned} properties, the budget is {percent} % of those of a top-level znode"
-            ),
-        }
+            Lost::Znodes => write!(formatter, "the plan deletes {percent}% of {root} ({lost} of {all} znodes)"),
+            Lost::Properties => write!(formatter, "the plan removes {percent}% of the properties in {root} ({lost} of {all})"),
+        }?;
+        write!(formatter, "; the limit is {}%", self.budget.percent_max)
     }
+}
+
+fn shown(root: &str) -> String {
+    super::display::escaped(ZnodePath::root().join(root).as_str())
+}
+
+/// Rounds up, because 30.4% exceeds a limit of 30%.
+fn percent(lost: usize, all: usize) -> usize {
+    (lost * 100).div_ceil(all.max(1))
 }
 
 impl OverBudget {
     /// Returns a line for each top-level znode, the greatest loss first; safe to print.
     pub fn details(&self) -> Vec<String> {
+        if self.roots.len() == 1 && !self.budget.covers(self.roots[0].1, self.roots[0].2) {
+            // The message itself has these figures.
+            return Vec::new();
+        }
         let noun = match self.lost {
             Lost::Znodes => "znodes",
             Lost::Properties => "properties",
         };
         let line = |(root, lost, all): &(Box<str>, usize, usize)| {
-            let root = super::display::escaped(ZnodePath::root().join(root).as_str());
+            let root = shown(root);
             match all {
                 0 => format!("{root}: {lost} {noun}"),
-                // Rounded up: 30.4 % is more than 30.
-                all => format!(
-                    "{root}: {lost} of {all} {noun}, {} %",
-                    (lost * 100).div_ceil(*all)
-                ),
+                all => format!("{root}: {lost} of {all} {noun} ({}%)", percent(*lost, *all)),
             }
         };
         let mut lines: Vec<String> = self.roots.iter().take(ROOTS_LISTED_MAX).map(line).collect();

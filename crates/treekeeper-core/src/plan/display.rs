@@ -75,7 +75,7 @@ pub fn write_plan(
         None => display.changes(plan, None)?,
         Some(origins) => {
             if origins.has_commit() {
-                display.line(Colour::None, "Changes of this commit:")?;
+                display.line(Colour::None, "Changes in this commit:")?;
                 display.changes(plan, Some((origins, Origin::Commit)))?;
             }
             display.line(Colour::None, "Drift since the last sync:")?;
@@ -148,7 +148,7 @@ pub fn protected_text(protected: &Protected) -> String {
         escaped(protected.by.glob.as_str()),
     );
     format!(
-        "{path} must not be deleted: it is protected by {glob} {}",
+        "{path} cannot be deleted: it is protected by {glob} {}",
         protected.by.protected_by
     )
 }
@@ -179,7 +179,7 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
         );
     }
     if plan.is_empty() {
-        return format!("Nothing to change: {} as the files say.", are(plan.unchanged));
+        return format!("Nothing to change: {} in sync.", are(plan.unchanged));
     }
     let counts = plan.counts();
     let bytes = batches.iter().map(|batch| batch.bytes).sum();
@@ -300,7 +300,7 @@ impl<S: Sheet> Display<'_, S> {
                 "" => String::new(),
                 words => format!(" ({words})"),
             };
-            let text = format!("? {path} is no longer in the files and stays, {znodes}{go_by}");
+            let text = format!("? {path} is no longer in the files and is kept, {znodes}{go_by}");
             self.line(Colour::None, &text)?;
         }
         for protected in &plan.protected {

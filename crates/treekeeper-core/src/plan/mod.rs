@@ -230,9 +230,9 @@ impl Stays {
         match self {
             Stays::Unasked => None,
             Stays::InUse => Some("an application has ephemeral znodes there"),
-            Stays::Unread => Some("it may not be read"),
+            Stays::Unread => Some("its ACL does not allow reading it"),
             Stays::Protected => Some("it is protected"),
-            Stays::Mounted => Some("mounts are below it"),
+            Stays::Mounted => Some("there are mounts below it"),
         }
     }
 

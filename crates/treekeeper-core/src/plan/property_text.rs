@@ -423,8 +423,8 @@ fn same_json(old: &Value, new: &Value) -> Option<&'static str> {
     }
     let words = |text: &str| text.split_whitespace().collect::<String>();
     Some(match words(old) == words(new) {
-        true => "only blanks in its JSON differ",
-        false => "only the notation of its JSON differs, such as the order of keys",
+        true => "only the whitespace in its JSON differs",
+        false => "only the formatting of its JSON differs, such as the order of keys",
     })
 }
 

@@ -30,13 +30,13 @@ pub fn spared_texts(spared: &[Spared]) -> Vec<String> {
 fn of_one(spared: &Spared) -> String {
     let path = escaped(spared.path.as_str());
     match spared.reason {
-        SpareReason::Ephemeral { owner } => format!("{path} stays: it is ephemeral (session 0x{owner:x})"),
-        SpareReason::HoldsEphemeral => format!("{path} stays: it holds ephemeral znodes"),
-        SpareReason::HoldsRoleLocks => format!("{path} stays: agents are queued for it"),
-        SpareReason::Protected => format!("{path} stays: it is protected, and no tree file defined it"),
-        SpareReason::HoldsProtected => format!("{path} stays: it holds protected znodes"),
+        SpareReason::Ephemeral { owner } => format!("{path} is kept: it is ephemeral (session 0x{owner:x})"),
+        SpareReason::HoldsEphemeral => format!("{path} is kept: it contains ephemeral znodes"),
+        SpareReason::HoldsRoleLocks => format!("{path} is kept: agents are queued for it"),
+        SpareReason::Protected => format!("{path} is kept: it is protected, and no tree file defined it"),
+        SpareReason::HoldsProtected => format!("{path} is kept: it contains protected znodes"),
         SpareReason::HoldsOwned | SpareReason::Owned => {
-            format!("{path} stays: it holds an application's znodes")
+            format!("{path} is kept: it contains an application's znodes")
         }
     }
 }
@@ -44,14 +44,14 @@ fn of_one(spared: &Spared) -> String {
 fn of_many(first: &Spared, count: usize) -> String {
     let why = match first.reason {
         SpareReason::Ephemeral { .. } => "they are ephemeral",
-        SpareReason::HoldsEphemeral => "they hold ephemeral znodes",
+        SpareReason::HoldsEphemeral => "they contain ephemeral znodes",
         SpareReason::HoldsRoleLocks => "agents are queued for them",
         SpareReason::Protected => "they are protected, and no tree file defined them",
-        SpareReason::HoldsProtected => "they hold protected znodes",
-        SpareReason::HoldsOwned | SpareReason::Owned => "they hold an application's znodes",
+        SpareReason::HoldsProtected => "they contain protected znodes",
+        SpareReason::HoldsOwned | SpareReason::Owned => "they contain an application's znodes",
     };
     format!(
-        "{count} znodes stay, such as {}: {why}",
+        "{count} znodes are kept, such as {}: {why}",
         escaped(first.path.as_str())
     )
 }
@@ -75,10 +75,10 @@ mod tests {
             spared.push(of(path, SpareReason::Protected));
         }
         insta::assert_snapshot!(spared_texts(&spared).join("\n"), @"
-        /a stays: it holds ephemeral znodes
-        50 znodes stay, such as /a/h0: they are ephemeral
-        /q/1 stays: it is protected, and no tree file defined it
-        /q/2 stays: it is protected, and no tree file defined it
+        /a is kept: it contains ephemeral znodes
+        50 znodes are kept, such as /a/h0: they are ephemeral
+        /q/1 is kept: it is protected, and no tree file defined it
+        /q/2 is kept: it is protected, and no tree file defined it
         ");
     }
 }

@@ -93,14 +93,14 @@ impl fmt::Display for Unnamed {
         let first = self.roots.first().map(|root| escaped(root.as_str()));
         let first = first.unwrap_or_default();
         match self.roots.len() {
-            1 => write!(formatter, "{first} was never synced by treekeeper, and holds")?,
+            1 => write!(formatter, "{first} was never synced by treekeeper, and contains")?,
             2 => write!(
                 formatter,
-                "{first} and 1 more were never synced by treekeeper, and hold"
+                "{first} and 1 more were never synced by treekeeper, and contain"
             )?,
             more => write!(
                 formatter,
-                "{first} and {} more were never synced by treekeeper, and hold",
+                "{first} and {} more were never synced by treekeeper, and contain",
                 more - 1
             )?,
         }
@@ -114,6 +114,6 @@ impl fmt::Display for Unnamed {
             counted(self.properties, "property", "properties"),
         ];
         let held: Vec<String> = held.into_iter().flatten().collect();
-        write!(formatter, " {} that no tree file names", held.join(" and "))
+        write!(formatter, " {} that no tree file defines", held.join(" and "))
     }
 }

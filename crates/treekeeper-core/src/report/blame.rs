@@ -234,9 +234,8 @@ impl BlameReport {
             BlameReport::Defined(report) => report.text(),
             BlameReport::UndefinedZnode(report) => report.text(),
             BlameReport::UndefinedProperty(report) => format!(
-                "No file of {:.12} sets {} of {}: it was set elsewhere, and `treekeeper plan` shows whether the \
-                 next sync \
-                 removes it.\n",
+                "No file in {:.12} sets {} of {}. It was set outside git, and `treekeeper plan` \
+                 shows whether the next sync removes it.\n",
                 report.commit,
                 printable(&report.key),
                 printable(&report.path)
@@ -249,25 +248,26 @@ impl UndefinedZnode {
     fn text(&self) -> String {
         let said = match self.why {
             UndefinedWord::Ephemeral => format!(
-                "it is ephemeral: session 0x{:x} made it, and it goes with it",
+                "it is an ephemeral znode of session 0x{:x}, and disappears with that session",
                 self.session.unwrap_or(0)
             ),
-            UndefinedWord::Reserved => "it is reserved: treekeeper, hosts or locks keep it".to_owned(),
+            UndefinedWord::Reserved => "it is reserved for treekeeper, hosts or locks".to_owned(),
             UndefinedWord::Orphan => {
                 "an earlier commit defined it: `treekeeper sync --repair --prune-roots` deletes it".to_owned()
             }
             UndefinedWord::Extra => {
-                "it was created elsewhere: `treekeeper plan` shows whether the next sync deletes it"
+                "it was created outside git: `treekeeper plan` shows whether the next sync \
+                 deletes it"
                     .to_owned()
             }
             UndefinedWord::Application => {
                 let rule = self.owner.as_ref().map_or("", |owner| &owner.text);
                 format!("it belongs to an application, and {rule}")
             }
-            UndefinedWord::Unmanaged => "it is not managed, and never written".to_owned(),
+            UndefinedWord::Unmanaged => "it is not managed, so treekeeper never writes it".to_owned(),
         };
         format!(
-            "No file of {:.12} defines {}: {said}.\n",
+            "No file in {:.12} defines {}: {said}.\n",
             self.commit,
             printable(&self.path)
         )
@@ -304,9 +304,9 @@ impl DefinedReport {
         }
         out.push_str(match self.live {
             _ if self.owner.is_some() => "",
-            LiveWord::Same => "live    as in the files\n",
+            LiveWord::Same => "live    matches the files\n",
             // A difference from something that is not deployed is not drift.
-            LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    not so\n",
+            LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    differs\n",
             LiveWord::Differs => {
                 "live    differs: `treekeeper plan` shows how, `treekeeper sync --repair` repairs it\n"
             }

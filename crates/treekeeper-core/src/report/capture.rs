@@ -105,7 +105,7 @@ impl CaptureReport {
     pub fn text(&self) -> String {
         if self.captured.is_empty() && self.skipped.is_empty() {
             return format!(
-                "Nothing to capture: the live tree is as {:.12} has it.\n",
+                "Nothing to capture: the live tree matches {:.12}.\n",
                 self.revision
             );
         }
@@ -148,7 +148,7 @@ impl CaptureReport {
             let SkippedZnode {
                 path, drift, reason, ..
             } = it;
-            printable(&format!("{path} was {drift}, and is not captured: {reason}")).into_owned()
+            printable(&format!("{path} was {drift}, but cannot be captured: {reason}")).into_owned()
         });
         secrets.chain(ignored).chain(skipped).map(Line::Warning).collect()
     }

@@ -59,7 +59,7 @@ impl ServerCheck {
 /// Returns `The server would accept it: 1 transaction, 12 operations.`
 pub fn accepted(found: &CheckOutcome) -> String {
     if found.transactions == 0 {
-        return "There is nothing to ask the server: a sync would write nothing.".to_owned();
+        return "Nothing to check on the server: a sync would write nothing.".to_owned();
     }
     let asked = format!(
         "The server would accept it: {}, {}",
@@ -68,9 +68,11 @@ pub fn accepted(found: &CheckOutcome) -> String {
     );
     match found.unasked {
         0 => format!("{asked}."),
-        1 => format!("{asked}; of 1 more, which depends on an earlier transaction, only the ACLs were read."),
+        1 => format!("{asked}; for 1 more, which depends on an earlier transaction, only the ACLs were \
+             checked."),
         more => {
-            format!("{asked}; of {more} more, which depend on earlier transactions, only the ACLs were read.")
+            format!("{asked}; for {more} more, which depend on earlier transactions, only the ACLs \
+                 were checked.")
         }
     }
 }

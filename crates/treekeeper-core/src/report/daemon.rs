@@ -234,11 +234,11 @@ fn problems(known: &Known) -> Vec<String> {
     let git = known
         .git_failure
         .as_ref()
-        .map(|(since, why)| format!("git has failed since {since}: {why}"));
+        .map(|(since, why)| format!("git fetch has been failing since {since}: {why}"));
     let heal = known
         .heal_failure
         .as_ref()
-        .map(|why| format!("drift is not healed: {why}"));
+        .map(|why| format!("self-healing failed: {why}"));
     let compared = known
         .cluster
         .as_ref()
@@ -283,24 +283,24 @@ fn sentence(known: &Known, state: Condition) -> String {
                 cluster.status
             )
         }
-        (Condition::Observing, _, _) => "Nothing is known yet.".to_owned(),
+        (Condition::Observing, _, _) => "The daemon is starting.".to_owned(),
         (Condition::InSync | Condition::Converging, Some(cluster), Some(reason))
             if known.git_failure.is_some() =>
         {
             format!("{} Newer commits may be missing: {reason}.", cluster.status)
         }
         (Condition::Blocked, _, Some(reason)) => format!("{target} is not deployed: {reason}."),
-        (Condition::Stalled, _, Some(reason)) => format!("No success for ten minutes: {reason}."),
+        (Condition::Stalled, _, Some(reason)) => format!("No successful reconciliation for ten minutes: {reason}."),
         (Condition::Pending, _, Some(reason)) => format!("{target} is not deployed yet: {reason}."),
         (Condition::Pending, ..) if known.look.is_none() => format!("{target} is not deployed yet."),
-        (Condition::Pending, _, None) => format!("{target} is planned and waits for a sync."),
+        (Condition::Pending, _, None) => format!("{target} is planned and waiting for a sync."),
         (Condition::Drifted, Some(cluster), _) => {
             let contested = match known.contested.len() {
                 0 => String::new(),
-                count => format!("; {} changed back after every heal", counted(count, "znode")),
+                count => format!("; {} drifted again after every heal", counted(count, "znode")),
             };
             let failure = known.heal_failure.as_ref();
-            let failure = failure.map_or(String::new(), |why| format!(" It is not healed: {why}."));
+            let failure = failure.map_or(String::new(), |why| format!(" Self-healing failed: {why}."));
             format!(
                 "The tree has drifted: {}{contested}.{failure}",
                 cluster.drift.counted()
@@ -315,10 +315,10 @@ fn sentence(known: &Known, state: Condition) -> String {
         },
         (Condition::Standby, Some(cluster), _) => {
             let leader = known.leader.as_deref().unwrap_or("another replica");
-            format!("{} This replica is on standby: {leader} leads.", cluster.status)
+            format!("{} This replica is on standby; the leader is {leader}.", cluster.status)
         }
         (_, Some(cluster), _) => cluster.status.clone(),
-        (_, None, _) => "Nothing is known yet.".to_owned(),
+        (_, None, _) => "The daemon is starting.".to_owned(),
     }
 }
 

@@ -39,7 +39,7 @@ impl fmt::Display for NoDrift {
     /// Writes the end of a sentence.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            NoDrift::NotCompared => "the tree was not compared yet",
+            NoDrift::NotCompared => "the tree has not been compared yet",
             NoDrift::Incomplete => "a sync is incomplete",
             NoDrift::NothingDeployed => "no commit is deployed",
             NoDrift::NoRepository => "no repository is configured (--url)",
@@ -95,7 +95,7 @@ impl Drift {
     /// Returns how many znodes differ, in words.
     pub fn counted(&self) -> String {
         match self {
-            Drift::Unknown(reason) => format!("not known: {reason}"),
+            Drift::Unknown(reason) => format!("unknown: {reason}"),
             Drift::Known(counts) => format!(
                 "{} changed, {} missing, {} extra",
                 counts.set, counts.create, counts.delete

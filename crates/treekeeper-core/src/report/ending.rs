@@ -243,9 +243,10 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
     let znodes = counted(backup.znodes, "znode");
     Some(Line::Text(match backup.number {
         Some(number) => {
-            format!("Saved {znodes} in backup {number}: `treekeeper restore {number}` puts the data back.")
+            format!("Saved {znodes} in backup {number}; `treekeeper restore {number}` restores the \
+                 data.")
         }
-        None => format!("note: {znodes} would be backed up first, since git cannot give the data back"),
+        None => format!("note: {znodes} would be backed up first, because the data is not in git"),
     }))
 }
 
@@ -290,7 +291,7 @@ pub fn would_be_refused(found: &[Blocker], command: Command) -> Vec<Line> {
         Command::Rollback => "The rollback",
         _ => "A sync",
     };
-    let mut lines = vec![Line::Text(format!("{what} would be refused now:"))];
+    let mut lines = vec![Line::Text(format!("{what} would be blocked now:"))];
     for Reason { code, text, details } in reasons(found) {
         lines.push(Line::Text(format!("  - [{code}] {text}")));
         lines.extend(details.iter().map(|line| Line::Text(format!("    {line}"))));

@@ -191,7 +191,7 @@ impl KnownDeployment {
         let head = match (self.saved, self.backup.is_empty()) {
             (0, _) => return Vec::new(),
             (_, true) => format!("Its backup of {znodes} is no longer stored."),
-            (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` puts back:"),
+            (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` restores:"),
         };
         let lines = self.backup.iter().map(|it| {
             let (path, bytes) = (printable(&it.path), counted(it.bytes, "byte"));
@@ -283,14 +283,14 @@ mod tests {
         let strange = Recorded {
             number: 7,
             created_ms: 0,
-            entry: Err("its schema is 9, this release reads 1".to_owned()),
+            entry: Err("its schema is 9, but this release reads 1".to_owned()),
         };
         let report = HistoryReport::of(&[strange]);
         insta::assert_snapshot!(report.text().unwrap(), @"
         no  commit  when  kind  changes  took  by
-        (number 7 cannot be read: its schema is 9, this release reads 1)
+        (number 7 cannot be read: its schema is 9, but this release reads 1)
         ");
-        insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, this release reads 1"}]}"#);
+        insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
         assert_eq!(HistoryReport::of(&[]).text(), None);
     }
 }

@@ -167,10 +167,10 @@ impl HostsReport {
         let is_missing = |host: &&HostRow| host.state == HostState::Missing && host.drained.is_none();
         let missing = self.hosts.iter().filter(is_missing).count();
         let mut sentence = match (there, &self.version) {
-            (0, _) => "No host is there".to_owned(),
-            (_, None) => format!("{} without a version to run", counted(there, "host")),
+            (0, _) => "No host is online".to_owned(),
+            (_, None) => format!("{} with no version to deploy", counted(there, "host")),
             (_, Some(version)) if matches!(&version[..], "None" | "False") => {
-                format!("No host deploys: {} held", counted(there, "host"))
+                format!("Deploys are on hold: {} waiting", counted(there, "host"))
             }
             _ => format!(
                 "{} of {} converged",
@@ -333,16 +333,16 @@ impl RolloutReport {
             let failed = listed(&self.failed, NAMED_MAX);
             return format!(
                 "failed on the canary {failed}{}",
-                others("; ", " won't deploy it")
+                others("; ", " will not deploy it")
             );
         }
         if !self.pending.is_empty() {
             let pending = listed(&self.pending, NAMED_MAX);
-            return format!("first the canary {pending}{}", others(", then ", ""));
+            return format!("waiting for the canary {pending}{}", others(", then ", ""));
         }
         let is_later = |at: &&String| at.parse::<Timestamp>().is_ok_and(|at| at > now);
         let from = self.opens_at.as_ref().filter(is_later);
-        let from = from.map_or_else(String::new, |at| format!(" from {at} on"));
+        let from = from.map_or_else(String::new, |at| format!(" from {at}"));
         format!(
             "the canaries run it{}",
             others(", ", &format!(" may deploy it{from}"))
@@ -410,7 +410,7 @@ mod tests {
         let new = r#"{"version":"new"}"#;
         insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
         0 of 2 hosts converged, 1 missing.
-        Rollout: first the canary web-1, then 1 other host.
+        Rollout: waiting for the canary web-1, then 1 other host.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-1  web   old      deploying
@@ -426,7 +426,7 @@ mod tests {
             .for_each(|host| host.commits_behind = Some(2));
         insta::assert_snapshot!(counted.text(NOW.parse().unwrap()), @"
         0 of 2 hosts converged, 1 missing.
-        Rollout: first the canary web-1, then 2 other hosts.
+        Rollout: waiting for the canary web-1, then 2 other hosts.
         host   role  version  state
         a      web   old      behind by 2 commits
         b      web   old      waiting, 2 commits behind
@@ -455,7 +455,7 @@ mod tests {
         hosts[1] = host("web-2", "new", "done");
         assert_eq!(RolloutReport::of(&cluster(new, hosts.clone())), None);
         insta::assert_snapshot!(said(&cluster(r#"{"version":null}"#, hosts)), @"
-        No host deploys: 2 hosts held, 1 missing.
+        Deploys are on hold: 2 hosts waiting, 1 missing.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-1  web   new      held
@@ -463,7 +463,7 @@ mod tests {
         ");
         insta::assert_snapshot!(said(&cluster(new, Vec::new())), @"
         No host is there, 1 missing.
-        Rollout: first the canary web-1.
+        Rollout: waiting for the canary web-1.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-2  db    -        drained by ada@ops-1 at 2026-01-01T00:00:00Z

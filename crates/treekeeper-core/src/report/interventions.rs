@@ -19,7 +19,8 @@ const HOSTS_LISTED_MAX: usize = 10;
 
 /// The text about a pause.
 const PAUSED: &str =
-    "Paused: the version is False, hosts hold; the next sync, or `treekeeper resume`, ends it.";
+    "Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper \
+     resume`.";
 
 /// An intervention, for programs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -91,7 +92,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         } => {
             let warning = |commit: &Revision| {
                 Line::Warning(format!(
-                    "the tree is still that of {commit:.12}, which was deployed last: the next sync changes it"
+                    "the live tree is still at {commit:.12}, the last deployed commit; the next \
+                     sync updates it"
                 ))
             };
             let warning = tree_at.as_ref().map(warning);
@@ -105,12 +107,13 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         }
         Ending::Held { wanted, tree_at } => vec![
             Line::Text(format!(
-                "The stop is lifted, and hosts hold until the next sync: the tree is that of {tree_at:.12}, not of {}.",
+                "The stop is lifted, but hosts wait for the next sync: the live tree is at \
+                 {tree_at:.12}, not at {}.",
                 wanted.short()
             )),
             Line::Hint(format!(
-                "`treekeeper sync --revision {wanted}` deploys it; to let hosts run it with this tree: `treekeeper resume \
-                 {wanted} --force`"
+                "`treekeeper sync --revision {wanted}` deploys it; to let hosts run it with the \
+                 current tree, use `treekeeper resume {wanted} --force`"
             )),
         ],
         Ending::Paused => vec![Line::Text(PAUSED.to_owned())],
@@ -128,33 +131,34 @@ fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
     let ways: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
     [
         Line::Warning(format!("this redeploys {}", failed.sentence())),
-        Line::Hint(format!("if the commit is at fault, {}", ways.join("; or "))),
+        Line::Hint(format!("if the commit is the cause, {}", ways.join("; or "))),
     ]
 }
 
 fn stopped(already: bool, is_reason_kept: bool, unkept: Option<&ClusterVersion>) -> Vec<Line> {
     let done = match already {
-        true => "The cluster was stopped already.",
+        true => "The cluster is already stopped.",
         false => "ALL STOP: no host deploys and no sync runs.",
     };
-    let warning = "the reason is not kept: before the first sync there is no place for it";
+    let warning = "the reason was not recorded, because the cluster has never been synced";
     // Where no state keeps it, the operator must be shown what to go back to.
     let version = unkept.map(|version| format!(" {version}")).unwrap_or_default();
     let mut lines = vec![Line::Text(done.to_owned())];
     lines.extend((!is_reason_kept).then(|| Line::Warning(warning.to_owned())));
-    lines.push(Line::Hint(format!("`treekeeper resume{version}` ends it")));
+    lines.push(Line::Hint(format!("`treekeeper resume{version}` lifts the stop")));
     lines
 }
 
 fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
     match version {
         ClusterVersion::Paused if is_incomplete => {
-            "Resumed with the version False: the tree is incomplete, hosts hold until the next sync has \
-             finished it."
+            "Resumed with the version False: the tree is incomplete, so hosts wait until the \
+             next sync finishes it."
                 .to_owned()
         }
         ClusterVersion::Paused => {
-            "Resumed with the version False: the cluster was paused before it was stopped, and is again."
+            "Resumed with the version False: the cluster was paused before the stop, and is \
+             paused again."
                 .to_owned()
         }
         version => format!("Resumed: hosts should run {version}."),
@@ -176,7 +180,8 @@ fn after_unpin(cluster: &ClusterReading) -> String {
     }
     match cluster.state.state().filter(|_| cluster.state.is_applying()) {
         Some(state) => format!(
-            "The rollback to {:.12} is not finished: the next sync continues from there to the newest commit.",
+            "The rollback to {:.12} is incomplete: the next sync continues from there to the \
+             newest commit.",
             state.on_its_way()
         ),
         None => "The next sync deploys the newest commit.".to_owned(),
@@ -202,13 +207,14 @@ fn steps(cluster: &ClusterReading) -> Vec<String> {
             None => "sync".to_owned(),
         };
         lines.push(format!(
-            "{} of {} batches of {to:.12} are in the tree: `treekeeper {command}` finishes it.",
+            "{} of {} batches of {to:.12} were applied: `treekeeper {command}` finishes it.",
             state.step, state.steps
         ));
     }
     if let Some(pin) = cluster.pin() {
         lines.push(format!(
-            "The cluster is pinned {}: a sync of another commit is refused until `treekeeper unpin`.",
+            "The cluster is pinned {}: syncs of other commits are blocked until `treekeeper \
+             unpin`.",
             pin.reported()
         ));
     }
@@ -225,11 +231,12 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
     let count = counted(cluster.hosts.len(), "host");
     match (cluster.hosts.len(), behind.len()) {
         (0, _) => Vec::new(),
-        (1, 0) => vec!["The host has it already.".to_owned()],
-        (_, 0) => vec![format!("All {count} have it already.")],
+        (1, 0) => vec!["The host already runs it.".to_owned()],
+        (_, 0) => vec![format!("All {count} already run it.")],
         (_, lagging) => {
             let head = format!(
-                "{lagging} of {count} may deploy it now; a sync of another commit is refused until then:"
+                "{lagging} of {count} can deploy it now; syncs of other commits are blocked \
+                 until they have:"
             );
             let shown = behind.iter().take(HOSTS_LISTED_MAX).map(|host| behind_line(host));
             let rest = lagging.saturating_sub(HOSTS_LISTED_MAX);

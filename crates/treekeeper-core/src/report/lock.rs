@@ -116,7 +116,7 @@ impl CandidateReport {
     pub fn line(&self) -> String {
         let path = printable(&self.node);
         if self.unread {
-            return format!("{path}  (may not be read)");
+            return format!("{path}  (cannot be read)");
         }
         format!(
             "{path}  since {}  {}  {}",
@@ -133,7 +133,7 @@ impl CandidateReport {
     fn owner(&self) -> String {
         match &self.session {
             Some(session) => format!("session {session}"),
-            None => "left by hand (not ephemeral: it will never expire)".to_owned(),
+            None => "created manually (not ephemeral, so it will never expire)".to_owned(),
         }
     }
 }
@@ -183,7 +183,7 @@ impl LockReport {
             text.push_str(&sentence(*queue, in_queue.len()));
             if !is_ours {
                 text.push_str(&format!(
-                    " This configuration takes the {} lock and does not wait for it.",
+                    " This configuration takes the {} lock and does not wait for this one.",
                     self.lock
                 ));
             }
@@ -201,8 +201,8 @@ fn sentence(queue: Queue, contenders: usize) -> String {
     match contenders {
         0 => format!("The {word} lock is free."),
         1 => format!("The {word} lock is held."),
-        2 => format!("The {word} lock is held, 1 waits for it."),
-        several => format!("The {word} lock is held, {} wait for it.", several - 1),
+        2 => format!("The {word} lock is held, and 1 client is waiting."),
+        several => format!("The {word} lock is held, and {} clients are waiting.", several - 1),
     }
 }
 
@@ -262,27 +262,26 @@ impl BreakReport {
         let by_treekeeper = Syncer::of(&self.removed.data).map(|syncer| (syncer.by, syncer.pid));
         match (by_treekeeper, self.role) {
             (Some((by, pid)), Role::Holds) => format!(
-                "it was held by a treekeeper of {} (process {pid}): if that still runs, its next transaction \
-                 fails and it \
-                 writes nothing more; what it has left half done, the next sync finishes",
+                "it was held by treekeeper on {} (process {pid}): if that process is still \
+                 running, its next transaction fails and it writes nothing more; the next sync \
+                 finishes any incomplete work",
                 printable(&by)
             ),
             (Some((by, pid)), Role::Waits) => format!(
-                "a treekeeper of {} (process {pid}) waited with it, and gives up now",
+                "treekeeper on {} (process {pid}) was waiting for the lock, and now gives up",
                 printable(&by)
             ),
             (None, Role::Holds) if !self.removed.ephemeral && !self.removed.unread => {
-                "it was left by hand; a syncer that is not treekeeper and counts on it does not look again: \
-                 make sure that \
-                 none is at work"
+                "it was created manually; other tools that rely on it do not recheck the lock, \
+                 so make sure that none is running"
                     .to_owned()
             }
             (None, Role::Holds) => {
-                "it was not held by a treekeeper: other syncers do not check their lock again and may still \
-                 write; make sure that it has ended"
+                "it was held by another tool, which does not recheck its lock and may still \
+                 write; make sure that it has exited"
                     .to_owned()
             }
-            (None, Role::Waits) => "it waited for the lock; who made it may try again".to_owned(),
+            (None, Role::Waits) => "it was waiting for the lock, and its client may retry".to_owned(),
         }
     }
 }

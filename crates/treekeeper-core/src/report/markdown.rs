@@ -45,7 +45,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
             // What would block a sync of the newest commit says nothing about drift.
             if !view.is_drift {
                 reasons(
-                    "A sync would be refused now:",
+                    "A sync would be blocked now:",
                     &receipt.blockers,
                     view.command,
                     &mut out,
@@ -153,7 +153,7 @@ fn warnings(receipt: &Receipt, out: &mut String) {
         out.push_str(&format!("\n{}\n", span(&note)));
     }
     if receipt.altered_by_hand {
-        out.push_str("\nWarning: the version has been altered by hand since the last sync.\n");
+        out.push_str("\nWarning: the version has been changed manually since the last sync.\n");
     }
 }
 
@@ -172,7 +172,7 @@ fn deletes(plan: &Plan, out: &mut String) {
 
 fn left_out(all: usize, shown: usize, noun: &str, out: &mut String) {
     if all > shown {
-        out.push_str(&format!("- {} left out\n", counted(all - shown, noun)));
+        out.push_str(&format!("- {} omitted\n", counted(all - shown, noun)));
     }
 }
 
@@ -313,7 +313,7 @@ impl Bounded {
         out.push_str(&format!("{ticks}\n"));
         if self.left_out > 0 {
             out.push_str(&format!(
-                "\n{} left out; {whole} shows all.\n",
+                "\n{} omitted; {whole} shows everything.\n",
                 counted(self.left_out, "line")
             ));
         }

@@ -63,43 +63,45 @@ fn lifting(lift: &Lift, command: Command) -> String {
     match (lift, command) {
         (Lift::Stop, _) => stopped(command).to_owned(),
         (Lift::Convergence, Command::Rollback) => {
-            "wait until the hosts report the version, or add `--force` to go back without them".to_owned()
+            "wait until the hosts report the version, or add `--force` to roll back without them".to_owned()
         }
         (Lift::Convergence, _) => format!(
-            "wait until the hosts report the version (`treekeeper status` shows what they report), or add \
-             `--force` to \
-             `{typed}`"
+            "wait until the hosts report the version (see `treekeeper status`), or add \
+             `--force` to `{typed}`"
         ),
         (Lift::SilentHosts, _) => format!(
-            "if {HOSTS_PATH} belongs to another program, name another znode as `path` in [hosts]; if these are hosts, start \
-             their agents, or add `--force` to `{typed}`"
+            "if {HOSTS_PATH} belongs to another program, set `path` in [hosts] to another \
+             znode; if these are hosts, start their agents, or add `--force` to `{typed}`"
         ),
         (Lift::MissingHosts, _) => format!(
-            "start their agents, or say that they are gone: `treekeeper hosts remove HOST`, or `drain` for a while; \
-             `{typed} --force` continues without them"
+            "start their agents, remove them with `treekeeper hosts remove HOST`, or `drain` \
+             them temporarily; `{typed} --force` continues without them"
         ),
         (Lift::ConfiguredHosts, _) => format!(
-            "start their agents, or ask for fewer in [hosts] (`list`, `min`); `{typed} --force` continues without them"
+            "start their agents, or require fewer hosts in [hosts] (`list`, `min`); `{typed} \
+             --force` continues without them"
         ),
         (Lift::Canaries, _) => format!(
-            "start the agent of one, or name others as `canary` in [hosts]; `{typed} --force` syncs anyway, but hosts still wait for a known canary until it is back or drained"
+            "start the agent on a canary, or change `canary` in [hosts]; `{typed} --force` \
+             syncs anyway, but hosts still wait for a known canary until it returns or is \
+             drained"
         ),
-        (Lift::History, _) => format!("if the history was changed on purpose: `{typed} --allow-rewind`"),
-        (Lift::Takeover, _) => format!("if this one is to take over: `{typed} --adopt`"),
+        (Lift::History, _) => format!("if the history was rewritten on purpose, run `{typed} --allow-rewind`"),
+        (Lift::Takeover, _) => format!("to take over the cluster, run `{typed} --adopt`"),
         (Lift::OtherCluster(root), _) => format!(
-            "leave it alone with `protect = [\"{0}/**\"]` in [delete] of treekeeper.toml; if it is gone for good, delete {0}{STATE_PATH} \
-             and {0}{HOSTS_PATH} yourself",
+            "exclude it with `protect = [\"{0}/**\"]` in [delete] of the repository file; if \
+             that cluster no longer exists, delete {0}{STATE_PATH} and {0}{HOSTS_PATH} manually",
             printable(root.as_str())
         ),
         (Lift::Pin, _) => {
-            "ask whoever pinned it; `treekeeper unpin` lifts it, and the next sync then deploys \
-            the newest commit"
+            "check with the person who pinned it; after `treekeeper unpin`, the next sync \
+             deploys the newest commit"
                 .to_owned()
         }
         (Lift::NoFiles, _) => {
-            "if the files are elsewhere now, name their directory with `--path`; to delete everything, commit files \
-             that say so, \
-             or sync without `--prune-roots`, which leaves the znodes as orphans"
+            "if the files have moved, pass their directory with `--path`; to delete everything, \
+             commit files that say so, or sync without `--prune-roots`, which leaves the \
+             znodes as orphans"
                 .to_owned()
         }
         (Lift::Protection(protected_by), _) => protected(*protected_by).to_owned(),
@@ -113,16 +115,20 @@ fn lifting(lift: &Lift, command: Command) -> String {
              `treekeeper sync --no-backup`, with `--repair` for a heal"
                 .to_owned()
         }
-        (Lift::Veto, _) => "fix what the command reports, or change [[before_sync]] in the configuration".to_owned(),
+        (Lift::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
+             configuration".to_owned(),
         (Lift::FirstSync(roots), _) => first_sync(roots, command),
         (Lift::DeleteBudget(planned), Command::Edit | Command::Rollback) => {
-            format!("read the plan (`--dry-run`), then allow it once: add `--allow-delete {planned}`")
+            format!("review the plan (`--dry-run`), then add `--allow-delete {planned}` to allow it \
+                 once")
         }
         (Lift::DeleteBudget(planned), Command::Plan | Command::Apply | Command::Serve) => {
-            format!("if that is meant, allow it once: add `--allow-delete {planned}` to `{typed}`")
+            format!("if this is intended, add `--allow-delete {planned}` to `{typed}` to allow it \
+                 once")
         }
         (Lift::DeleteBudget(planned), Command::Sync) => format!(
-            "read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete {planned}`"
+            "review the plan (the same command with `--dry-run`), then add `--allow-delete \
+             {planned}` to allow it once"
         ),
     }
 }
@@ -145,42 +151,45 @@ fn first_sync(roots: &[ZnodePath], command: Command) -> String {
         Command::Apply | Command::Rollback => {
             let names: Vec<String> = names.map(|name| format!("\"{name}\"")).collect();
             format!(
-                "`take_over = [{}]`{more} in [delete] of the configuration",
+                "`take_over = [{}]`{more} in [delete] of the machine configuration",
                 names.join(", ")
             )
         }
     };
-    format!("name what is to stay in a tree file, or in `protect` of [delete]; to delete the rest: {how}")
+    format!("define the znodes to keep in a tree file, or list them in `protect` of [delete]; to \
+         delete the rest: {how}")
 }
 
 fn stopped(command: Command) -> &'static str {
     match command {
         Command::Sync | Command::Plan | Command::Serve => {
-            "an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it"
+            "lift the stop with `treekeeper resume`, or override it with `treekeeper sync \
+             --force`"
         }
-        Command::Rollback => "an operator lifts it with `treekeeper resume`; `--force` overrides it",
+        Command::Rollback => "lift the stop with `treekeeper resume`, or override it with `--force`",
         // Resuming writes to /hosts, which makes the plan stale.
         Command::Apply => {
-            "an operator lifts it with `treekeeper resume`, after which a new plan is needed; \
-             `treekeeper apply FILE --force` overrides it"
+            "lift the stop with `treekeeper resume` and create a new plan, or override it with \
+             `treekeeper apply FILE --force`"
         }
-        Command::Edit => "an operator lifts it with `treekeeper resume`",
+        Command::Edit => "lift the stop with `treekeeper resume`",
     }
 }
 
 fn protected(protected_by: ProtectedBy) -> &'static str {
     match protected_by {
         ProtectedBy::Configuration => {
-            "remove the glob from `protect` in [delete] of this machine's configuration (`--allow-delete` does \
-             not lift it)"
+            "remove the glob from `protect` in [delete] of the machine configuration \
+             (`--allow-delete` does not override it)"
         }
         ProtectedBy::Repository => {
-            "remove the glob from treekeeper.toml in a commit that deletes nothing it covers, sync that, and \
-             delete in a later commit (`--allow-delete` does not lift it)"
+            "remove the glob from the repository file and sync that commit, then delete the \
+             znodes in a later commit (`--allow-delete` does not override it)"
         }
         ProtectedBy::Cluster => {
-            "a commit can't lift a protection and delete what it protected at once: first sync one that only \
-             removes the glob, then one that deletes (`--allow-delete` does not lift it)"
+            "one commit cannot both remove a protection and delete the protected znodes: sync a \
+             commit that only removes the glob, then one that deletes (`--allow-delete` does \
+             not override it)"
         }
     }
 }
@@ -188,55 +197,59 @@ fn protected(protected_by: ProtectedBy) -> &'static str {
 fn repeating(again: &Again, command: Command) -> &'static str {
     if command == Command::Serve {
         return match again {
-            Again::WithoutTheWriter => "find out what writes there; `serve` tries again by itself",
+            Again::WithoutTheWriter => "find the client that writes there; `serve` retries automatically",
             Again::OnSteadyConnections => {
-                "find out what breaks connections to ZooKeeper; `serve` tries again by itself"
+                "find out why connections to ZooKeeper are dropping; `serve` retries \
+                 automatically"
             }
-            _ => "`serve` tries again by itself",
+            _ => "`serve` retries automatically",
         };
     }
     match again {
-        Again::FromTheStart if command == Command::Sync => "the next sync starts from the beginning",
-        Again::FromTheStart => "run the same command again: it starts from the beginning",
+        Again::FromTheStart if command == Command::Sync => "the next sync starts over",
+        Again::FromTheStart => "run the same command again: it starts over",
         Again::AtOnce => "run the same command again",
-        Again::ForTheRest => "run the same command again: it writes only what is missing",
+        Again::ForTheRest => "run the same command again: it writes only the remaining changes",
         Again::AfterConflict => "the znode was written after the tree was read: run the same command again",
-        Again::WithoutTheWriter => "find out what writes there, then run the same command again",
+        Again::WithoutTheWriter => "find the client that writes there, then run the same command again",
         Again::OnSteadyConnections => {
-            "find out what breaks connections to ZooKeeper, then run the same command again"
+            "find out why connections to ZooKeeper are dropping, then run the same command again"
         }
         Again::WithTheLock => {
-            "nothing was written; see who holds it (`treekeeper lock show`), then run the same command again"
+            "nothing was written; check the lock with `treekeeper lock show`, then run the same \
+             command again"
         }
         Again::BetweenSyncs => {
             "run the same command again when no sync is running (see `treekeeper lock show`)"
         }
-        Again::AfterALook => "see `treekeeper status`, then run the same command again",
-        Again::BySync => "the next sync repairs it: `treekeeper sync`",
+        Again::AfterALook => "check `treekeeper status`, then run the same command again",
+        Again::BySync => "run `treekeeper sync` to repair it",
     }
 }
 
 fn looking(look: &Look) -> String {
     match look {
         Look::LockHolder => "`treekeeper lock show` shows who holds it",
-        Look::Cluster => "`treekeeper status` shows what they say now",
+        Look::Cluster => "`treekeeper status` shows the current state",
         Look::ClusterLater => {
-            "run `treekeeper status` when ZooKeeper answers again; a sync repairs what is missing"
+            "run `treekeeper status` when ZooKeeper is reachable again; a sync applies any \
+             missing changes"
         }
-        Look::Difference => "`treekeeper plan` shows what differs; a sync repairs it",
+        Look::Difference => "`treekeeper plan` shows the differences, and a sync repairs them",
         Look::Servers => "`treekeeper doctor` checks the server",
         Look::NewestCommit => {
             "nothing is left to do; `treekeeper plan` shows what the newest commit would change"
         }
         Look::Plan => "`treekeeper plan` shows what a sync would do",
-        Look::Files(commit) => return format!("see them: `treekeeper plan --revision {commit}`"),
-        Look::WholeDrift => "`treekeeper diff` without a path shows the drift of all that is managed",
+        Look::Files(commit) => return format!("list them with `treekeeper plan --revision {commit}`"),
+        Look::WholeDrift => "`treekeeper diff` without a path shows the drift of all managed znodes",
         Look::History => {
-            "`treekeeper history` shows them; an older commit can be named: `treekeeper rollback REV`"
+            "`treekeeper history` lists them; to use an older commit, run `treekeeper rollback \
+             REV`"
         }
-        Look::Tree => "`treekeeper tree` shows it all the same",
+        Look::Tree => "`treekeeper tree` can still show it",
         Look::Properties(path) => {
-            return format!("see which it has: `treekeeper blame {}`", printable(path));
+            return format!("list its properties with `treekeeper blame {}`", printable(path));
         }
     }
     .to_owned()
@@ -244,34 +257,37 @@ fn looking(look: &Look) -> String {
 
 fn of_candidate(step: &Candidate, command: Command) -> String {
     match step {
-        Candidate::Await if command == Command::Serve => "it is at work; `serve` tries again by itself",
+        Candidate::Await if command == Command::Serve => "the holder is still working; `serve` retries automatically",
         Candidate::AwaitOrBreak(path) if command == Command::Serve => {
             return of_candidate(&Candidate::Break(path.clone()), command);
         }
         Candidate::AwaitOrBreak(path) => {
             let path = printable(path);
             return format!(
-                "`treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it \
-                 hangs: `treekeeper lock break {path}`"
+                "`treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run \
+                 `treekeeper lock break {path}` if the holder is stuck"
             );
         }
         Candidate::Await => {
-            "it is at work: run the same command again, or wait for it with `--lock-wait 5min`"
+            "the holder is still working: run the same command again, or add `--lock-wait 5min` \
+             to wait"
         }
         Candidate::Break(path) => {
             let path = printable(path);
             return format!(
-                "`treekeeper lock show` shows who waits; if it is no longer needed: `treekeeper lock break {path}`"
+                "`treekeeper lock show` shows the queue; if the lock is no longer needed, run \
+                 `treekeeper lock break {path}`"
             );
         }
         Candidate::List => "`treekeeper lock show` lists them",
-        Candidate::ListOthers => "`treekeeper lock show` lists them: it may have gone by itself",
-        Candidate::NameWhole => "give its full path, as `treekeeper lock show` prints it",
-        Candidate::LookNow => "`treekeeper lock show` shows its present state",
+        Candidate::ListOthers => "it may have been released; `treekeeper lock show` lists the current entries",
+        Candidate::NameWhole => "pass its full path, as printed by `treekeeper lock show`",
+        Candidate::LookNow => "`treekeeper lock show` shows its current state",
         Candidate::LookAgain => "run `treekeeper lock show` again",
         Candidate::DeleteChildren(path) => {
             let path = printable(path);
-            return format!("see what they are: `zkCli.sh ls {path}`, then `zkCli.sh deleteall {path}`");
+            return format!("inspect them with `zkCli.sh ls {path}`, then remove them with `zkCli.sh \
+                 deleteall {path}`");
         }
     }
     .to_owned()
@@ -280,81 +296,86 @@ fn of_candidate(step: &Candidate, command: Command) -> String {
 fn of_file(step: &FileStep) -> &'static str {
     match step {
         FileStep::Replan => {
-            "nothing was written, and no flag overrides this: check what changed, then make a new plan: \
-             `treekeeper plan --out FILE`"
+            "nothing was written, and no flag overrides this: review the changes, then create a \
+             new plan with `treekeeper plan --out FILE`"
         }
         FileStep::ReplanOrFinish => {
-            "the tree is between two commits: make a new plan (`treekeeper plan --out FILE`) and apply it, or \
-             finish with `treekeeper sync`"
+            "the tree is between two commits: create a new plan (`treekeeper plan --out FILE`) \
+             and apply it, or finish with `treekeeper sync`"
         }
         FileStep::OtherRepository => {
-            "name the repository of the plan with `--url`, or make a plan from this one: `treekeeper plan --out \
-             FILE`"
+            "pass the plan's repository with `--url`, or create a plan from this one with \
+             `treekeeper plan --out FILE`"
         }
-        FileStep::NamePlan => "name a file that `treekeeper plan --out FILE` wrote",
-        FileStep::ReplanByThisRelease => "make a new one with this release: `treekeeper plan --out FILE`",
+        FileStep::NamePlan => "pass a file written by `treekeeper plan --out FILE`",
+        FileStep::ReplanByThisRelease => "create a new plan with this release: `treekeeper plan --out FILE`",
         FileStep::ReplanUnedited => {
-            "a plan is applied as it was made or not at all; make a new one: `treekeeper plan --out FILE`"
+            "a saved plan can only be applied unmodified; create a new one with `treekeeper \
+             plan --out FILE`"
         }
         FileStep::SavePlanElsewhere => {
-            "name a file in a directory that can be written to: `treekeeper plan --out FILE`"
+            "choose a file in a writable directory: `treekeeper plan --out FILE`"
         }
-        FileStep::TakeSnapshot => "take one: `treekeeper export --snapshot FILE`",
+        FileStep::TakeSnapshot => "create one with `treekeeper export --snapshot FILE`",
         FileStep::SaveSnapshotElsewhere => {
-            "name a file in a directory that can be written to: `treekeeper export --snapshot FILE`"
+            "choose a file in a writable directory: `treekeeper export --snapshot FILE`"
         }
     }
 }
 
 fn fixing(fix: &Fix) -> &'static str {
     match fix {
-        Fix::Access => "give treekeeper's identity the permission, or configure the one that has it ([auth])",
+        Fix::Access => "grant the permission to treekeeper's identity, or configure an identity that has \
+             it in [auth]",
         Fix::Quota => {
-            "have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it"
+            "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it"
         }
-        Fix::Acl => "check `acl` in [auth]: this server doesn't know a scheme or an id that it names",
+        Fix::Acl => "check `acl` in [auth]: the server does not recognize one of its schemes or ids",
         Fix::Znode => "create it first, or correct the path",
         Fix::Value => "make the value smaller",
         Fix::ClusterVersion => {
-            "an operator sets it: `treekeeper resume VERSION`, with the commit that the hosts run"
+            "run `treekeeper resume VERSION` with the commit that the hosts run"
         }
-        Fix::HostsNode => "look at it (`treekeeper tree`), and set it: `treekeeper resume VERSION`",
+        Fix::HostsNode => "inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`",
         Fix::Unread => {
-            "let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's"
+            "grant read permission to treekeeper's identity, or add the znode to `ignore` in \
+             [ownership] if git does not manage it"
         }
         Fix::Text => {
             "replace the text with `string_value='...'`, or import a tree file that has the properties"
         }
-        Fix::HostsData => "every step writes all of it: move what isn't the hosts' to another znode",
+        Fix::HostsData => "every batch rewrites this znode: move unrelated data to another znode",
         Fix::HostsPath => {
-            "if it belongs to another program, name another znode as `path` in [hosts]; if it is the hosts', set their \
-             version: `treekeeper resume VERSION`"
+            "if it belongs to another program, set `path` in [hosts] to another znode; \
+             otherwise set the version with `treekeeper resume VERSION`"
         }
         Fix::State => {
-            "use the release of treekeeper that wrote it, or newer; if it was damaged by hand, delete it: the \
-             next sync creates it again"
+            "use the treekeeper release that wrote it, or a newer one; if a manual edit damaged \
+             it, delete it, and the next sync recreates it"
         }
-        Fix::ProtectedGlob => "if it was damaged by hand, correct the glob there",
+        Fix::ProtectedGlob => "if a manual edit damaged it, correct the glob there",
         Fix::Repository => {
             "pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither"
         }
-        Fix::Commit => "name one: `treekeeper blame PATH --revision REV`",
+        Fix::Commit => "pass a commit: `treekeeper blame PATH --revision REV`",
         Fix::TreeDirectory => {
-            "name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case"
+            "pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case"
         }
-        Fix::MirrorPlace => "give --tree-directory DIR",
+        Fix::MirrorPlace => "pass --tree-directory DIR",
         Fix::SecretPlace => {
-            "name where the secret is: `digest = { file = \"/path\" }` or `digest = { env = \"NAME\" }`"
+            "refer to the secret instead: `digest = { file = \"/path\" }` or `digest = { env = \
+             \"NAME\" }`"
         }
         Fix::VersionByCommand => "use `treekeeper stop`, `resume VERSION` or `pause`",
-        Fix::EndStop => "`treekeeper resume` ends the stop",
+        Fix::EndStop => "`treekeeper resume` lifts the stop",
         Fix::DeployVersion => {
-            "deploy it: `treekeeper sync --revision VERSION`; to let hosts run it with this tree: `treekeeper resume \
-             VERSION --force`"
+            "deploy it with `treekeeper sync --revision VERSION`; to let hosts run it with the \
+             current tree, use `treekeeper resume VERSION --force`"
         }
-        Fix::NameVersion => "name it: `treekeeper resume VERSION`, with the commit that the hosts run",
+        Fix::NameVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
         Fix::NameAnotherVersion => {
-            "to set another version, name it; `resume --sync` and `resume --heal` end the pauses of daemons"
+            "to set another version, pass it as an argument; `resume --sync` and `resume \
+             --heal` resume automatic syncs and self-healing"
         }
     }
 }
@@ -372,28 +393,28 @@ mod tests {
                 .concat()
         };
         insta::assert_snapshot!(said(Lift::Stop), @r"
-        Sync: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
-        Apply: an operator lifts it with `treekeeper resume`, after which a new plan is needed; `treekeeper apply FILE --force` overrides it
-        Rollback: an operator lifts it with `treekeeper resume`; `--force` overrides it
-        Edit: an operator lifts it with `treekeeper resume`
+        Sync: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+        Apply: lift the stop with `treekeeper resume` and create a new plan, or override it with `treekeeper apply FILE --force`
+        Rollback: lift the stop with `treekeeper resume`, or override it with `--force`
+        Edit: lift the stop with `treekeeper resume`
         ");
         insta::assert_snapshot!(said(Lift::Convergence), @r"
-        Sync: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
-        Apply: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper apply FILE`
-        Rollback: wait until the hosts report the version, or add `--force` to go back without them
-        Edit: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+        Sync: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+        Apply: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper apply FILE`
+        Rollback: wait until the hosts report the version, or add `--force` to roll back without them
+        Edit: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
         ");
         insta::assert_snapshot!(said(Lift::Takeover), @r"
-        Sync: if this one is to take over: `treekeeper sync --adopt`
-        Apply: if this one is to take over: `treekeeper apply FILE --adopt`
-        Rollback: if this one is to take over: `treekeeper sync --adopt`
-        Edit: if this one is to take over: `treekeeper sync --adopt`
+        Sync: to take over the cluster, run `treekeeper sync --adopt`
+        Apply: to take over the cluster, run `treekeeper apply FILE --adopt`
+        Rollback: to take over the cluster, run `treekeeper sync --adopt`
+        Edit: to take over the cluster, run `treekeeper sync --adopt`
         ");
         insta::assert_snapshot!(said(Lift::DeleteBudget(40)), @"
-        Sync: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 40`
-        Apply: if that is meant, allow it once: add `--allow-delete 40` to `treekeeper apply FILE`
-        Rollback: read the plan (`--dry-run`), then allow it once: add `--allow-delete 40`
-        Edit: read the plan (`--dry-run`), then allow it once: add `--allow-delete 40`
+        Sync: review the plan (the same command with `--dry-run`), then add `--allow-delete 40` to allow it once
+        Apply: if this is intended, add `--allow-delete 40` to `treekeeper apply FILE` to allow it once
+        Rollback: review the plan (`--dry-run`), then add `--allow-delete 40` to allow it once
+        Edit: review the plan (`--dry-run`), then add `--allow-delete 40` to allow it once
         ");
     }
 
@@ -403,7 +424,7 @@ mod tests {
         assert_eq!(sentences(&[], Command::Sync), None);
         assert_eq!(
             sentences(&steps, Command::Sync).as_deref(),
-            Some("look at it; the next sync repairs it: `treekeeper sync`")
+            Some("look at it; run `treekeeper sync` to repair it")
         );
     }
 }

@@ -41,7 +41,7 @@ fn age(seconds: Option<i64>) -> String {
     const DAY: i64 = 24 * HOUR;
     match seconds {
         None => "of unknown age".to_owned(),
-        Some(seconds) if seconds < -MINUTE => "from the future: a clock is wrong".to_owned(),
+        Some(seconds) if seconds < -MINUTE => "dated in the future, so a clock is wrong".to_owned(),
         Some(seconds) if seconds < 2 * MINUTE => "just taken".to_owned(),
         Some(seconds) if seconds < 2 * HOUR => format!("{} minutes old", seconds / MINUTE),
         Some(seconds) if seconds < 2 * DAY => format!("{} hours old", seconds / HOUR),
@@ -59,7 +59,7 @@ mod tests {
         assert_eq!(
             reported,
             [
-                "from the future: a clock is wrong",
+                "dated in the future, so a clock is wrong",
                 "just taken",
                 "just taken",
                 "2 minutes old",

@@ -197,7 +197,7 @@ impl StatusReport {
         let differs = recorded.filter(|recorded| *recorded != ours);
         let files = differs.map(|recorded| {
             let (recorded, ours) = recorded.against(ours);
-            format!("the tree was deployed from {recorded}, this configuration reads {ours}")
+            format!("the tree was deployed from {recorded}, but this configuration reads {ours}")
         });
         StatusReport { files, ..self }
     }
@@ -272,13 +272,13 @@ impl StatusReport {
             lines.extend(state_lines(cluster, state));
         }
         if cluster.is_state_gone {
-            lines.push("state     /treekeeper/state is missing; the next sync writes it again".to_owned());
+            lines.push("state     /treekeeper/state is missing; the next sync recreates it".to_owned());
         }
         let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
         for (is_gone, name) in [(is_roots_gone, "roots"), (cluster.is_history_gone, "history")] {
             lines.extend(
                 is_gone.then(|| {
-                    format!("{name:<10}/treekeeper/{name} is missing; the next sync writes it again")
+                    format!("{name:<10}/treekeeper/{name} is missing; the next sync recreates it")
                 }),
             );
         }
@@ -302,7 +302,7 @@ impl StatusReport {
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
         lines.extend(self.host_lines());
         let denied = self.denied.iter().map(|path| plain(path));
-        lines.extend(denied.map(|path| format!("denied    {path} may not be read")));
+        lines.extend(denied.map(|path| format!("denied    no permission to read {path}")));
         lines.join("\n") + "\n"
     }
 
@@ -325,7 +325,8 @@ impl StatusReport {
         let (failed, behind): (Vec<&Host>, Vec<&Host>) =
             hosts.iter().partition(|host| host.error_cut().is_some());
         let summary = format!(
-            "hosts     {all} in all: {} failed, {} behind, {} missing; `treekeeper hosts` lists them",
+            "hosts     {all} total: {} failed, {} behind, {} missing; `treekeeper hosts` lists \
+             them",
             failed.len(),
             behind.len(),
             self.missing.len()
@@ -343,12 +344,12 @@ impl StatusReport {
 impl AheadReport {
     fn line(&self, is_to_deploy: bool, now: Timestamp) -> String {
         let ahead = match self.commits {
-            0 => "is deployed".to_owned(),
+            0 => "up to date".to_owned(),
             commits if !is_to_deploy => format!("{} ahead, with the same tree", counted(commits, "commit")),
             commits => format!("{} ahead, at {:.12}", counted(commits, "commit"), self.target),
         };
         format!(
-            "branch    {ahead}, as of {} ago (--fetch asks git)",
+            "branch    {ahead} (fetched {} ago; --fetch refreshes)",
             age(self.asked_ms, now)
         )
     }
@@ -373,22 +374,22 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<String> {
         Ok(ClusterVersion::Stop | ClusterVersion::Paused)
     );
     if named != state.commit && is_clean && !is_held {
-        lines.push("          the version was altered by hand since".to_owned());
+        lines.push("          the version has since been changed manually".to_owned());
     }
     if let Some(note) = state.stop.as_ref().filter(|_| cluster.stop_note().is_none()) {
         lines.push(format!(
-            "note      an earlier stop, {}; the version was set since",
+            "note      an earlier stop, {}; a version has been set since",
             note.reported()
         ));
     }
     if !is_clean {
         let to = state.on_its_way();
         lines.push(format!(
-            "applying  {to}, {} of {} batches are in the tree",
+            "applying  {to}, {} of {} batches applied",
             state.step, state.steps
         ));
         let (by, at) = (plain(&state.by), plain(&state.at));
-        lines.push(format!("          begun by {by} at {at}"));
+        lines.push(format!("          started by {by} at {at}"));
     }
     let seen = state.seen.as_ref();
     if let Some(seen) = seen.filter(|seen| Some(*seen) != state.commit.as_ref()) {

@@ -40,7 +40,7 @@ pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     if receipt.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
         lines.push(Line::Warning(
-            "the version had been altered by hand since the last sync".to_owned(),
+            "the version had been changed manually since the last sync".to_owned(),
         ));
     }
     lines.extend(
@@ -73,7 +73,7 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
     let reasons = shown.filter_map(|orphan| {
         let (path, reason) = (path(orphan), orphan.stays.reason()?);
         Some(format!(
-            "note: {path} is no longer in the files and stays: {reason}"
+            "note: {path} is no longer in the files, but is kept: {reason}"
         ))
     });
     let unasked: Vec<String> = orphans
@@ -82,8 +82,8 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
         .map(path)
         .collect();
     let (verb, them) = match unasked.len() {
-        1 => ("is no longer in the files and stays", "it"),
-        _ => ("are no longer in the files and stay", "them"),
+        1 => ("is no longer in the files, but is kept", "it"),
+        _ => ("are no longer in the files, but are kept", "them"),
     };
     let asked = (!unasked.is_empty()).then(|| {
         let named = listed(&unasked, ORPHANS_NAMED_MAX);
@@ -101,7 +101,7 @@ pub fn restricted(receipt: &Receipt) -> Vec<String> {
     if !rest.is_empty() {
         let znodes = rest.iter().map(|acl| acl.znodes).sum();
         notes.push(format!(
-            "note: {} get other ACLs, which are not open",
+            "note: {} get other restricted ACLs",
             counted(znodes, "more new znode")
         ));
     }
@@ -115,7 +115,7 @@ pub fn pin(receipt: &Receipt) -> Vec<Line> {
     };
     vec![
         Line::Text(format!(
-            "The cluster is pinned at {revision:.12}: a plain sync is refused."
+            "The cluster is pinned at {revision:.12}, which blocks a plain sync."
         )),
         Line::Hint("`treekeeper unpin` lets the next sync deploy the newest commit".to_owned()),
     ]
@@ -134,7 +134,8 @@ pub fn notes(receipt: &Receipt) -> Vec<Line> {
 fn not_compared(receipt: &Receipt) -> Option<String> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
-        format!("Already at {revision:.12}; the live tree was not compared (treekeeper diff, or --repair).")
+        format!("Already at {revision:.12}. The live tree was not compared; use `treekeeper diff` \
+             or --repair.")
     })
 }
 
@@ -143,7 +144,8 @@ pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
     let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref());
     let at = at.filter(|_| receipt.needs_repair)?;
     Some(Line::Hint(format!(
-        "a plain sync changes none of this, since the cluster is at {at:.12} already: `treekeeper sync --repair` does"
+        "the cluster is already at {at:.12}, so a plain sync changes nothing; use `treekeeper \
+         sync --repair`"
     )))
 }
 
@@ -152,7 +154,8 @@ pub fn same_tree(receipt: &Receipt) -> Option<String> {
     let (deployed, revision) = (receipt.stays_at.as_ref()?, receipt.revision.as_ref()?);
     receipt.outcome.is_success().then(|| {
         format!(
-            "The tree of {revision:.12} is that of {deployed:.12}, which is deployed: the version stays there (bump = \"tree\")."
+            "{revision:.12} has the same tree as the deployed commit {deployed:.12}, so the \
+             version is unchanged (bump = \"tree\")."
         )
     })
 }

@@ -13,11 +13,11 @@ use crate::model::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// Not JSON, or truncated.
-    #[error("it is not JSON, or not all of it")]
+    #[error("it is not valid JSON, or is truncated")]
     NotJson,
-    #[error("it is not a snapshot of treekeeper")]
+    #[error("it is not a treekeeper snapshot")]
     NotASnapshot,
-    #[error("its schema is {found}, this release reads 1 to {SCHEMA}")]
+    #[error("its schema is {found}, but this release reads 1 to {SCHEMA}")]
     Schema { found: i64 },
     /// A field is absent or has an impossible value.
     #[error("{place}: {fault}")]
@@ -42,7 +42,7 @@ impl Snapshot {
         };
         let secrets = Fields::new(top.get("secrets")?, "secrets")?;
         let key =
-            HashKey::parse(&secrets.text("key")?).ok_or_else(|| secrets.fault("key", "it is no key"))?;
+            HashKey::parse(&secrets.text("key")?).ok_or_else(|| secrets.fault("key", "it is not a valid key"))?;
         Ok(Snapshot {
             taken: top.text("taken")?,
             by: top.text("by")?,
@@ -90,7 +90,7 @@ impl<'a> Fields<'a> {
     }
 
     fn get(&self, key: &str) -> Result<&'a Value, SnapshotError> {
-        self.find(key).ok_or_else(|| self.fault(key, "it is not there"))
+        self.find(key).ok_or_else(|| self.fault(key, "it is missing"))
     }
 
     fn number(&self, key: &str) -> Result<i64, SnapshotError> {
@@ -102,12 +102,12 @@ impl<'a> Fields<'a> {
 
     fn version(&self, key: &str) -> Result<DataVersion, SnapshotError> {
         let number = i32::try_from(self.number(key)?);
-        let number = number.map_err(|_| self.fault(key, "it is no data version"))?;
+        let number = number.map_err(|_| self.fault(key, "it is not a data version"))?;
         Ok(DataVersion(number))
     }
 
     fn text(&self, key: &str) -> Result<String, SnapshotError> {
-        text(self.get(key)?).ok_or_else(|| self.fault(key, "it is not text"))
+        text(self.get(key)?).ok_or_else(|| self.fault(key, "it is not a string"))
     }
 
     fn list(&self, key: &str) -> Result<&'a [Value], SnapshotError> {
@@ -119,7 +119,7 @@ impl<'a> Fields<'a> {
 
     fn texts(&self, key: &str) -> Result<Vec<String>, SnapshotError> {
         let texts = self.list(key)?.iter().map(text).collect::<Option<Vec<_>>>();
-        texts.ok_or_else(|| self.fault(key, "not all of it is text"))
+        texts.ok_or_else(|| self.fault(key, "not every item is a string"))
     }
 }
 
@@ -168,7 +168,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         reading.state = state.with_roots(Some((&roots, DataVersion(0))));
         match reading.state.state() {
             Some(state) => reading.hosts_path = state.hosts.clone(),
-            None => return Err(top.fault("state", "it is none that this release reads")),
+            None => return Err(top.fault("state", "this release does not support its value")),
         }
     }
     Ok(reading)
@@ -180,16 +180,16 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
     for (place, item) in nodes.iter().enumerate() {
         let mut node = Fields::new(item, &format!("znode {}", place + 1))?;
         let path = node.text("path")?;
-        let path = ZnodePath::of_server(&path).ok_or_else(|| node.fault("path", "it is no znode's path"))?;
+        let path = ZnodePath::of_server(&path).ok_or_else(|| node.fault("path", "it is not a znode path"))?;
         node.place = format!("znode {}", printable(path.as_str()));
         let (Some(parent), Some(name)) = (
             path.parent().and_then(|parent| tree.find(&parent)),
             path.names().last(),
         ) else {
-            return Err(node.fault("path", "the znode above is not before it"));
+            return Err(node.fault("path", "its parent is not listed before it"));
         };
         if tree.child(parent, name).is_some() {
-            return Err(node.fault("path", "it was there before"));
+            return Err(node.fault("path", "it is listed twice"));
         }
         let content = content(&node)?;
         let id = tree.add(parent, name, content);
@@ -202,7 +202,7 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
         None => Ok(tree),
         Some((id, _)) => Err(SnapshotError::Field {
             place: format!("children of znode {}", printable(tree.path(*id).as_str())),
-            fault: "it is not the number of those that the file has",
+            fault: "it does not match the number in the file",
         }),
     }
 }

@@ -167,21 +167,21 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
         Snapshot::parse(b"[1]").unwrap_err().to_string(),
     ];
     insta::assert_snapshot!(faults.join("\n"), @"
-    it is not JSON, or not all of it
-    it is not a snapshot of treekeeper
-    its schema is 3, this release reads 1 to 2
+    it is not valid JSON, or is truncated
+    it is not a treekeeper snapshot
+    its schema is 3, but this release reads 1 to 2
     key of secrets: it is no key
-    others of the file: not all of it is text
+    others of the file: not every item is a string
     a host: it is not an object
-    state of the file: it is none that this release reads
-    path of znode 1: it is no znode's path
-    path of znode /router/raw: the znode above is not before it
-    path of znode /crm/providers: it was there before
-    children of znode /crm: it is not the number of those that the file has
+    state of the file: this release does not support its value
+    path of znode 1: it is not a znode path
+    path of znode /router/raw: its parent is not listed before it
+    path of znode /crm/providers: it is listed twice
+    children of znode /crm: it does not match the number in the file
     version of znode /crm: it is not an integer
     properties of znode /crm: it is not an object
     ephemeral of znode /crm/providers/192.0.2.1:80: it is not an integer
-    it is not a snapshot of treekeeper
+    it is not a treekeeper snapshot
     ");
 }
 

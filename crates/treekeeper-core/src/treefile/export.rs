@@ -76,7 +76,7 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
 
 fn unread(tree: &LiveTree, start: NodeId) -> Vec<(NodeId, String)> {
     let ids = tree.unread_from(start);
-    ids.map(|id| (id, "it may not be read".to_owned())).collect()
+    ids.map(|id| (id, "its ACL does not allow reading it".to_owned())).collect()
 }
 
 fn left_out(tree: &LiveTree, id: NodeId, reason: String) -> LeftOut {
@@ -114,7 +114,7 @@ fn proved(
         let reason = |id| {
             (
                 id,
-                "a line of a file with this name would mean something else".to_owned(),
+                "its name cannot be written in a tree file".to_owned(),
             )
         };
         let found = misread.into_iter().map(reason).collect();
@@ -137,8 +137,8 @@ fn proved(
             let said = diagnostic.said(&[]);
             let text = std::str::from_utf8(&source.bytes).unwrap_or_default();
             let reason = match text.lines().nth(line).and_then(|line| read_back(line.trim())) {
-                Some(Line::Property { name, .. }) => format!("a file can't hold its property {name}: {said}"),
-                Some(Line::Unrecognized) => "a file can't hold the name of one of its properties".to_owned(),
+                Some(Line::Property { name, .. }) => format!("its property {name} cannot be written in a tree file: {said}"),
+                Some(Line::Unrecognized) => "one of its property names cannot be written in a tree file".to_owned(),
                 _ => said.into_owned(),
             };
             (*id.unwrap_or(&tree.root()), reason)
@@ -180,15 +180,15 @@ fn data(
 /// Returns whether the parsed node at `place` has this name and these data; the error says what differs.
 fn same(parsed: &FileTree, place: usize, name: &str, data: &Result<Vec<u8>, String>) -> Result<(), String> {
     let Some(node): Option<&FileNode> = parsed.nodes.get(place) else {
-        return Err("its line does not read back as a node".to_owned());
+        return Err("its line would not be parsed as a znode".to_owned());
     };
     if *node.name != *name {
-        return Err(format!("its name reads back as {:?}", node.name));
+        return Err(format!("its name would be parsed as {:?}", node.name));
     }
     let stored = encode(&stored::properties(node)).map_err(|error| error.to_string())?;
     match data {
         Ok(data) if *data == stored => Ok(()),
-        Ok(_) => Err("its properties do not read back as they are".to_owned()),
+        Ok(_) => Err("its properties would be parsed differently".to_owned()),
         Err(error) => Err(error.clone()),
     }
 }

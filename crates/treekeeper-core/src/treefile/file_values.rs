@@ -32,7 +32,7 @@ pub enum NotReadable {
     Submodule,
     #[error("is not a regular file")]
     Special,
-    #[error("has {bytes} bytes, and a znode at most {allowed}")]
+    #[error("has {bytes} bytes; the limit for a znode is {allowed}")]
     TooLarge { bytes: u64, allowed: usize },
 }
 
@@ -49,8 +49,9 @@ impl FileValues {
             FileValues::Names if key == "string_value" => return Ok(Value::Bytes(path.into_bytes().into())),
             FileValues::Names => return Ok(Value::String(Text::from(path))),
             FileValues::Unread => {
-                let message = "a value can't be a file here, where only the text is known";
-                return Err(fault(message.to_owned(), "write the text itself"));
+                let message = "file references are not available here, because the text is read without \
+                     its directory";
+                return Err(fault(message.to_owned(), "write the value inline"));
             }
             FileValues::Read(files) => files.get(&path),
         };
@@ -58,7 +59,7 @@ impl FileValues {
         let bytes = match bytes {
             Some(Ok(bytes)) => bytes,
             Some(Err(reason)) => {
-                let help = "commit the file itself; a znode's data have the limit limits.node_data_bytes";
+                let help = "commit a regular file no larger than limits.node_data_bytes";
                 return Err(fault(format!("{shown} {reason}"), help));
             }
             None => {
@@ -67,8 +68,8 @@ impl FileValues {
             }
         };
         if is_lfs_pointer(bytes) {
-            let message = format!("{shown} is a pointer of Git LFS, not the file itself");
-            let help = "commit the file itself: take its pattern out of .gitattributes, and add it again";
+            let message = format!("{shown} is a Git LFS pointer, not the file itself");
+            let help = "commit the file itself: remove its pattern from .gitattributes, and add it again";
             return Err(ExpressionError::new(Code::LFS_POINTER, message).with_help(help));
         }
         if key == "string_value" {
@@ -77,8 +78,8 @@ impl FileValues {
         match std::str::from_utf8(bytes) {
             Ok(text) => Ok(Value::String(Text::from(text))),
             Err(error) => {
-                let message = format!("{shown} is not UTF-8 from byte {} on", error.valid_up_to());
-                let help = "only `string_value`, alone in its znode, can be bytes that are no text";
+                let message = format!("{shown} has invalid UTF-8 at byte {}", error.valid_up_to());
+                let help = "binary data is allowed only in `string_value`, as the znode's only property";
                 Err(ExpressionError::new(Code::NOT_TEXT, message).with_help(help))
             }
         }
@@ -97,21 +98,21 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
         rest.is_empty() || rest.starts_with('#')
     });
     let Some(length) = length else {
-        let message = "behind @ there is a file's path in quotes, and nothing else".to_owned();
+        let message = "@ must be followed by a quoted file path and nothing else".to_owned();
         return Err(fault(message, "write `name = @\"directory/file\"`"));
     };
     let text = expression::text(&literal[..length])?;
     let path = text.to_str_lossy();
     if leads_outside(&path) {
         let message = format!(
-            "{} is outside of the directory of this tree file",
+            "{} is outside the directory of this tree file",
             printable(&path)
         );
-        return Err(fault(message, "name a file beside the tree file, or below"));
+        return Err(fault(message, "use a path in or below the directory of the tree file"));
     }
     if spelled(&path) == "." || path.chars().any(char::is_control) {
         return Err(fault(
-            "this names no file".to_owned(),
+            "this is not a file path".to_owned(),
             "write `name = @\"directory/file\"`",
         ));
     }

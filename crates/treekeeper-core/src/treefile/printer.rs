@@ -148,7 +148,7 @@ impl<'a> Printer<'a> {
             line.push_str(kind);
         }
         if self.tree.content(id).is_unread() && id != self.tree.root() {
-            line.push_str("  (may not be read)");
+            line.push_str("  (no read permission)");
         }
         if self.is_file
             && !matches!(lines::read_back(&line), Some(Line::Node { name: read, .. }) if read == name)

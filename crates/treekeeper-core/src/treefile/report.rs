@@ -41,7 +41,7 @@ impl<'a> Report<'a> {
         self.found.sort_by_key(|(line, _)| *line);
         if self.left_out > 0 {
             let message = format!(
-                "{} more errors are left out: `limits.diagnostics` is {}",
+                "{} more errors omitted: `limits.diagnostics` is {}",
                 self.left_out, self.limit
             );
             let end = self.source.bytes.len();
@@ -103,11 +103,11 @@ impl<'a> Report<'a> {
     fn again(&mut self, code: Code, span: Range<usize>, message: String, first: Range<usize>, help: &str) {
         let source = Arc::clone(self.source);
         if let Some(diagnostic) = self.add(code, span, message) {
-            diagnostic.primary.text = "again here".to_owned();
+            diagnostic.primary.text = "defined again here".to_owned();
             diagnostic.secondary = Some(Label {
                 source,
                 span: first,
-                text: "first here".to_owned(),
+                text: "first defined here".to_owned(),
             });
             diagnostic.help = Some(help.to_owned());
         }
@@ -115,28 +115,29 @@ impl<'a> Report<'a> {
 
     pub(super) fn unrecognized(&mut self, span: Range<usize>, content: &str) {
         let help = if content.starts_with("/") && content.contains('#') {
-            "a comment is a line of its own that begins with `#`"
+            "a comment must be on its own line, starting with `#`"
         } else if content == "/" || content.starts_with("/ ") {
-            "write the node's name right behind the slash: `/name`"
+            "write the name directly after the slash: `/name`"
         } else if content.ends_with(':') {
-            "write a type behind the colon, or leave out both: `/name : type`"
+            "write a type after the colon, or remove the colon: `/name : type`"
         } else if content.starts_with('/') {
-            "a type is behind a colon: `/name : type`; a name with blanks is in quotes: `/ 'a name'`"
+            "write a type after a colon, `/name : type`, and quote a name with spaces, `/ 'a \
+             name'`"
         } else if content.ends_with('=') {
-            "write a value behind `=`: `name = 'text'`"
+            "write a value after `=`: `name = 'text'`"
         } else {
             "write `/name`, `name = value`, `name -> /target` or `name => /target property`"
         };
         self.helped(
             Code::UNRECOGNIZED_LINE,
             span,
-            "this is neither a node nor a property nor a link",
+            "expected a znode, a property or a link",
             help,
         );
     }
 
     pub(super) fn bad_link(&mut self, span: Range<usize>) {
-        let help = "write `name -> /target`: one name, one target without spaces, and nothing behind it";
+        let help = "write `name -> /target`, with one name and one target without spaces";
         self.helped(
             Code::BAD_LINK,
             span,
@@ -148,35 +149,35 @@ impl<'a> Report<'a> {
     pub(super) fn between_indents(&mut self, span: Range<usize>, indents: Vec<usize>) {
         let indents: Vec<String> = indents.iter().map(usize::to_string).collect();
         let help = match &indents[..] {
-            [] => "no line may be indented less than the first one".to_owned(),
+            [] => "no line can be indented less than the first one".to_owned(),
             [one] => {
-                format!("the lines above allow an indent of {one}, or a deeper one than the last line's")
+                format!("indent by {one}, or deeper than the previous line")
             }
             _ => format!(
-                "the lines above allow an indent of {}, or a deeper one than the last line's",
+                "indent by {}, or deeper than the previous line",
                 indents.join(" or ")
             ),
         };
-        self.helped(Code::INDENT, span, "this indent fits no line above", help);
+        self.helped(Code::INDENT, span, "the indentation matches no earlier line", help);
     }
 
     pub(super) fn under_property(&mut self, span: Range<usize>) {
-        let help = "give it the indent of the property above, or put it below a node";
+        let help = "indent it like the property above, or move it below a znode";
         self.helped(
             Code::BELOW_PROPERTY,
             span,
-            "this is indented below a property, which can have nothing below it",
+            "this line is indented below a property, which cannot have children",
             help,
         );
     }
 
     pub(super) fn duplicate_node(&mut self, span: Range<usize>, name: &str, first: usize) {
         let first = first..first + span.len();
-        let help = "put everything of the node below one line";
+        let help = "merge the two definitions";
         self.again(
             Code::DUPLICATE_NODE,
             span,
-            format!("the node /{name} is there already"),
+            format!("the znode /{name} is already defined"),
             first,
             help,
         );
@@ -193,7 +194,7 @@ impl<'a> Report<'a> {
                 .position(|byte| matches!(byte, b'\r' | b'\n'))
                 .unwrap_or(rest.len())
         };
-        let message = format!("the property {name} is there already");
+        let message = format!("the property {name} is already defined");
         self.again(
             Code::DUPLICATE_PROPERTY,
             span,
@@ -204,35 +205,35 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn root_property(&mut self, span: Range<usize>) {
-        let help = "indent it below the node that it belongs to; the root can have no properties";
+        let help = "indent it below its znode; the root cannot have properties";
         self.helped(
             Code::ROOT_PROPERTY,
             span,
-            "this property belongs to no node",
+            "this property does not belong to a znode",
             help,
         );
     }
 
     /// A link with a target that is not a readable path.
     pub(super) fn bad_target(&mut self, span: Range<usize>, character: char) {
-        let message = format!("U+{:04X} cannot be in the target of a link", u32::from(character));
+        let message = format!("U+{:04X} is not allowed in a link target", u32::from(character));
         self.helped(
             Code::BAD_TARGET,
             span,
             message,
-            "it moves, hides or reorders text: leave it out",
+            "remove the character: it moves, hides or reorders text",
         );
     }
 
     pub(super) fn bad_name(&mut self, at: usize, part: &str, error: &PathError) {
         match error {
             PathError::RelativeName(_) => {
-                let message = format!("a node cannot be called {part:?}");
+                let message = format!("a znode cannot be named {part:?}");
                 self.helped(
                     Code::RELATIVE_NAME,
                     at..at + part.len(),
                     message,
-                    "only the targets of links may hold . and ..",
+                    ". and .. are allowed only in link targets",
                 );
             }
             PathError::Character(code_point) => {
@@ -242,9 +243,10 @@ impl<'a> Report<'a> {
                 let (place, length) =
                     found.map_or((0, 0), |(place, character)| (place, character.len_utf8()));
                 let span = at + place..at + place + length;
-                let message = format!("a node's name cannot hold the character U+{code_point:04X}");
-                let help = "ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; \
-                            treekeeper also those that hide or reorder text";
+                let message = format!("a znode name cannot contain the character U+{code_point:04X}");
+                let help = "ZooKeeper rejects control characters and characters above U+D7FF, except \
+                     U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder \
+                     text";
                 self.helped(Code::BAD_NAME, span, message, help);
             }
             PathError::EmptyName | PathError::NotAbsolute => self.no_name(at..at + part.len()),
@@ -255,19 +257,19 @@ impl<'a> Report<'a> {
         self.helped(
             Code::BAD_NAME,
             span,
-            "this node has no name",
-            "write a name behind the slash: `/name`",
+            "this znode has no name",
+            "write a name after the slash: `/name`",
         );
     }
 
     pub(super) fn not_utf8(&mut self, at: usize, length: usize) {
-        let message = format!("the file is not UTF-8: byte {at} begins no character");
+        let message = format!("the file has invalid UTF-8 at byte {at}");
         self.helped(Code::NOT_UTF8, at..at + length, message, "save the file as UTF-8");
     }
 
     pub(super) fn byte_order_mark(&mut self, span: Range<usize>) {
-        let message = "a byte order mark is inside the file";
-        let help = "remove it: only the start of a file may have one";
+        let message = "the file has a byte order mark in the middle";
+        let help = "remove it: a byte order mark is allowed only at the start";
         self.helped(Code::BYTE_ORDER_MARK, span, message, help);
     }
 
@@ -276,8 +278,9 @@ impl<'a> Report<'a> {
         self.helped(
             Code::LFS_POINTER,
             0..end.unwrap_or(self.source.bytes.len()),
-            "this is a pointer of Git LFS, not the tree file itself",
-            "commit the text itself: take *.zk and *.zkx out of .gitattributes, and add the files again",
+            "this is a Git LFS pointer, not the tree file itself",
+            "commit the file itself: remove *.zk and *.zkx from .gitattributes, and add the \
+             files again",
         );
     }
 
@@ -285,14 +288,14 @@ impl<'a> Report<'a> {
         self.helped(
             Code::CONFLICT_MARKER,
             span,
-            "a merge conflict was committed unresolved; nothing below this line was read",
-            "keep what is right of both sides, and remove the lines of <<<<<<<, ======= and >>>>>>>",
+            "the file contains an unresolved merge conflict; the rest of it was not read",
+            "resolve the conflict, and remove the <<<<<<<, ======= and >>>>>>> lines",
         );
     }
 
     pub(super) fn nul(&mut self, at: usize) {
-        let help = "remove it; in text write '\\x00', and save the file as UTF-8, not UTF-16";
-        self.helped(Code::NUL_BYTE, at..at + 1, "the line holds a NUL byte", help);
+        let help = "remove it, or write '\\x00' in a string; save the file as UTF-8, not UTF-16";
+        self.helped(Code::NUL_BYTE, at..at + 1, "the line contains a NUL byte", help);
     }
 
     pub(super) fn not_storable(&mut self, span: Range<usize>, error: &EncodeError) {
@@ -302,7 +305,7 @@ impl<'a> Report<'a> {
             .map_or(0, |end| end + 1);
         match error {
             EncodeError::StringValueNotBytes => {
-                let help = "write a byte string without u, or a second property beside it";
+                let help = "remove the u prefix, or add a second property";
                 self.helped(
                     Code::LONE_STRING_VALUE,
                     span,
@@ -312,7 +315,8 @@ impl<'a> Report<'a> {
             }
             EncodeError::NotUtf8 { key } => {
                 let message =
-                    format!("the byte string in {key} is not UTF-8, so it can only be a value by itself");
+                    format!("the byte string in {key} is not UTF-8, so it must be the znode's only \
+                         value");
                 let help = "remove the other properties, or write text";
                 self.helped(Code::BYTES_BESIDE_PROPERTIES, span, message, help);
             }
@@ -333,7 +337,7 @@ impl<'a> Report<'a> {
 
     pub(super) fn file_too_long(&mut self, limit: usize) {
         let message = format!(
-            "the file has {} bytes, {limit} are allowed",
+            "the file has {} bytes; the limit is {limit}",
             self.source.bytes.len()
         );
         self.helped(
@@ -345,7 +349,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn line_too_long(&mut self, at: usize, length: usize, limit: usize) {
-        let message = format!("the line has {length} bytes, {limit} are allowed");
+        let message = format!("the line has {length} bytes; the limit is {limit}");
         self.helped(
             Code::LINE_TOO_LONG,
             at..at,
@@ -355,7 +359,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn too_deep(&mut self, span: Range<usize>, limit: usize) {
-        let message = format!("the node is more than {limit} levels deep");
+        let message = format!("the znode is more than {limit} levels deep");
         self.helped(
             Code::TOO_DEEP,
             span,
@@ -365,7 +369,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn path_too_long(&mut self, span: Range<usize>, length: usize, limit: usize) {
-        let message = format!("the node's path has {length} bytes, {limit} are allowed");
+        let message = format!("the znode's path has {length} bytes; the limit is {limit}");
         self.helped(
             Code::PATH_TOO_LONG,
             span,
@@ -375,7 +379,7 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn too_many_nodes(&mut self, span: Range<usize>, limit: usize) {
-        let message = format!("the file has more than {limit} nodes; what follows was not read");
+        let message = format!("the file has more than {limit} znodes; the rest was not read");
         self.helped(
             Code::TOO_MANY_NODES,
             span,
@@ -389,22 +393,22 @@ impl<'a> Report<'a> {
             .iter()
             .rposition(|byte| *byte == b'\n')
             .map_or(0, |end| end + 1);
-        let message = format!("the node's data have {length} bytes, {limit} are allowed");
+        let message = format!("the znode's data has {length} bytes; the limit is {limit}");
         self.helped(
             Code::DATA_TOO_LONG,
             span,
             message,
-            "spread the properties over several nodes, or raise `limits.node_data_bytes`",
+            "spread the properties over several znodes, or raise `limits.node_data_bytes`",
         );
     }
 
     pub(super) fn child_names_too_long(&mut self, span: Range<usize>, limit: usize) {
-        let message = format!("from here on the names of this node's siblings have more than {limit} bytes");
+        let message = format!("at this point, the names of the znode and its siblings exceed {limit} bytes");
         self.helped(
             Code::CHILD_NAMES_TOO_LONG,
             span,
             message,
-            "spread the children over several nodes, or raise `limits.child_names_bytes`",
+            "spread the children over several znodes, or raise `limits.child_names_bytes`",
         );
     }
 }
@@ -413,20 +417,21 @@ impl<'a> Report<'a> {
 pub(super) fn expression_help(name: &str, expression: &str, fault: usize) -> Option<String> {
     if name.contains(['\'', '"', '=']) {
         return Some(format!(
-            "the name is {name}: without a space before it, the last `=` divides; write `name = value`"
+            "the name was parsed as {name}, because without spaces the line is split at the \
+             last `=`; write `name = value`"
         ));
     }
     if expression.starts_with('>') {
-        return Some("a property link is `name => /path` or `name => /path property`".to_owned());
+        return Some("write a property link as `name => /path` or `name => /path property`".to_owned());
     }
     let before = expression.get(..fault).unwrap_or(expression);
     match before.matches('\n').count() {
-        0 if opens_text(expression) => Some("the text ends where its three quotes are repeated".to_owned()),
+        0 if opens_text(expression) => Some("close the string with the same three quotes".to_owned()),
         0 if leaves_open(expression) => {
-            Some("a value ends on the line where it begins: close its brackets there".to_owned())
+            Some("a value must fit on one line: close its brackets there".to_owned())
         }
         0 => None,
-        below => Some(format!("the fault is on line {} of the text", below + 1)),
+        below => Some(format!("the error is on line {} of the string", below + 1)),
     }
 }
 

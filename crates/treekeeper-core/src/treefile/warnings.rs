@@ -26,13 +26,13 @@ pub fn warnings(source: &Arc<SourceFile>) -> Vec<Diagnostic> {
     // Between statements it is an error.
     let is_in_text = |place: &Range<usize>| statements(text).all(|(at, _)| at != place.start);
     let conflict = leftovers::unresolved(text).filter(is_in_text).map(|place| {
-        let message = "a text has both sides of a git conflict".to_owned();
+        let message = "the string contains both sides of a merge conflict".to_owned();
         diagnostic(
             source,
             Code::CONFLICT_IN_TEXT,
             place,
             message,
-            "keep what is right of them",
+            "resolve the conflict",
         )
     });
     conflict.into_iter().chain(odd).take(WARNINGS_MAX).collect()
@@ -87,8 +87,8 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
             source,
             Code::QUOTES_IN_NAME,
             at..at + name.len(),
-            format!("the quotes are a part of the name {name}"),
-            "leave them out: only a name with blanks needs them",
+            format!("the quotes are part of the name {name}"),
+            "remove them: only a name with spaces needs quotes",
         ));
     }
     if name.starts_with('/') {
@@ -97,7 +97,8 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
             Code::SLASH_IN_PROPERTY,
             at..at + name.len(),
             format!("this is {what} called {name}, not a znode"),
-            "a znode with =, -> or => in its name is written `/ 'name'`; if a property is meant, leave out the slash",
+            "write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove \
+             the slash",
         ));
     }
     let Line::Property { expression, .. } = lines::read(content) else {
@@ -109,8 +110,9 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
         source,
         Code::COMPUTED_TEXT,
         value + found.start..value + found.end,
-        "this is computed, and becomes a number".to_owned(),
-        "put quotes around a date, an address or a range; if a number is meant, put blanks around the operators",
+        "this is evaluated as arithmetic".to_owned(),
+        "put a date, an address or a range in quotes; for arithmetic, put spaces around the \
+         operators",
     ))
 }
 
@@ -139,21 +141,21 @@ mod tests {
           |
         2 |   /ds=2026-01-01
           |   ^^^
-          = help: a znode with =, -> or => in its name is written `/ 'name'`; if a property is meant, leave out the slash
+          = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
 
         warning[TK0501]: this is a link called /a, not a znode
          --> t.zk:3:3
           |
         3 |   /a -> /b
           |   ^^
-          = help: a znode with =, -> or => in its name is written `/ 'name'`; if a property is meant, leave out the slash
+          = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
 
-        warning[TK0502]: this is computed, and becomes a number
+        warning[TK0502]: this is evaluated as arithmetic
          --> t.zk:4:15
           |
         4 |   since = [1, 2026-01-02]
           |               ^^^^^^^^^^
-          = help: put quotes around a date, an address or a range; if a number is meant, put blanks around the operators
+          = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
         ");
         assert_eq!(
             warned("# /a=1\n/t : a/b=1-2\n  x = '2026-01-02'\n  y = 60 - 15\n  u -> /b/1-2\n"),
@@ -165,12 +167,12 @@ mod tests {
     fn both_sides_of_a_conflict_in_a_text_are_warned_of() {
         let text = "/t\n  x = '''\\\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> topic\n'''\n";
         insta::assert_snapshot!(warned(text), @"
-        warning[TK0504]: a text has both sides of a git conflict
+        warning[TK0504]: the string contains both sides of a merge conflict
          --> t.zk:3:1
           |
         3 | <<<<<<< HEAD
           | ^^^^^^^^^^^^
-          = help: keep what is right of them
+          = help: resolve the conflict
         ");
         for fine in [
             "/t\n  x = '''\nTitle\n=======\n<<<<<<< what git writes\n'''\n",
@@ -183,12 +185,12 @@ mod tests {
     #[test]
     fn values_of_secrets_are_not_shown() {
         insta::assert_snapshot!(warned("/t\n  password = 2026-01-02\n"), @"
-        warning[TK0502]: this is computed, and becomes a number
+        warning[TK0502]: this is evaluated as arithmetic
          --> t.zk:2:14
           |
         2 |   password = •••
           |              ^^^
-          = help: put quotes around a date, an address or a range; if a number is meant, put blanks around the operators
+          = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
         ");
     }
 }

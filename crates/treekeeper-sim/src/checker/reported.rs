@@ -126,7 +126,7 @@ impl Checker {
         writes: usize,
         text: &str,
     ) {
-        let words = step.map(|(step, steps)| format!("{step} of {steps} batches are in the tree"));
+        let words = step.map(|(step, steps)| format!("{step} of {steps} batches were applied"));
         let is_reported = match &words {
             Some(words) => text.contains(words),
             // Another sync may have taken over without this one noticing.

@@ -299,7 +299,7 @@ impl Driver<'_> {
                 Ok(Some(cluster)) => return Ok(cluster),
                 Ok(None) if access.world.now() > deadline => {
                     return Err(
-                        SessionError::Deadline("waiting for the lost session to end".to_owned()).into(),
+                        SessionError::Deadline("waiting for the lost session to expire".to_owned()).into(),
                     );
                 }
                 Err(error) if access.world.now() > deadline => return Err(error.into()),

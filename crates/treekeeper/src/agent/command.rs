@@ -88,8 +88,8 @@ pub fn run(order: &Order, directory: &Path, cancel: &CancellationToken) -> Resul
     let message = match ended {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => match (status.code(), status.signal()) {
-            (Some(code), _) => format!("{program} ended with exit code {code}"),
-            (None, signal) => format!("{program} was ended by signal {}", signal.unwrap_or_default()),
+            (Some(code), _) => format!("{program} exited with code {code}"),
+            (None, signal) => format!("{program} was killed by signal {}", signal.unwrap_or_default()),
         },
         Err(why) => format!("{program} {why}"),
     };
@@ -110,10 +110,10 @@ fn follow(
             Ok(Some(status)) => return Ok(status),
             Ok(None) if cancel.is_cancelled() => break "was interrupted".to_owned(),
             Ok(None) if started.elapsed() >= order.timeout => {
-                break format!("took longer than {} s", order.timeout.as_secs());
+                break format!("timed out after {} s", order.timeout.as_secs());
             }
             Ok(None) => std::thread::sleep(POLL),
-            Err(error) => break format!("cannot be waited for: {error}"),
+            Err(error) => break format!("could not be awaited: {error}"),
         }
     };
     let group = Pid::from_child(child);
@@ -176,9 +176,9 @@ mod tests {
     fn failures_say_how_it_ended_and_what_it_said() {
         assert_eq!(
             message("echo disk full >&2; exit 3", LONG),
-            "/bin/sh ended with exit code 3: disk full"
+            "/bin/sh exited with code 3: disk full"
         );
-        assert_eq!(message("kill -9 $$", LONG), "/bin/sh was ended by signal 9: ");
+        assert_eq!(message("kill -9 $$", LONG), "/bin/sh was killed by signal 9: ");
     }
 
     #[test]
@@ -203,7 +203,7 @@ mod tests {
         let script = "trap '' TERM; sleep 600 & echo $!; sleep 600";
         let said = message(script, SHORT);
         let (message, child) = said.split_once(": ").unwrap();
-        assert_eq!(message, "/bin/sh took longer than 0 s");
+        assert_eq!(message, "/bin/sh timed out after 0 s");
         treekeeper_testkit::waiting::wait("the end of the child", || !lives(child));
         let cancel = CancellationToken::new();
         cancel.cancel();

@@ -52,7 +52,7 @@ impl Destination {
             let directory = writable_directory(path.parent().unwrap_or(&path))?;
             if old.as_ref().is_some_and(|old| !can_keep_owner(old, &directory)) {
                 return Err(io::Error::other(
-                    "this user cannot give a new file its owner and group",
+                    "this user cannot preserve the file's owner and group",
                 ));
             }
         }

@@ -49,7 +49,7 @@ pub fn rendered(
 /// Returns the failure to render a file.
 pub fn cannot_make(file: &FileSettings, why: &dyn Display) -> Failed {
     Failed::new(format!(
-        "{} cannot be made: {}",
+        "{} cannot be rendered: {}",
         file.name(),
         printable(&why.to_string())
     ))
@@ -92,7 +92,7 @@ pub fn install(
         let staged = Destination::of(&settings.path).and_then(|to| to.stage(bytes, settings.mode, directory));
         let staged = staged.map_err(|error| cannot_write(&settings.path, &error))?;
         let checked = run(&with_path(&settings.check, staged.file.path()));
-        checked.map_err(|failed| failed.about(&format!("{} is refused", settings.name())))?;
+        checked.map_err(|failed| failed.about(&format!("{} failed its check", settings.name())))?;
         new.push((&settings.path, staged));
     }
     accepted()?;
@@ -109,7 +109,7 @@ pub fn install(
         staged.take_place().map_err(|error| cannot_write(path, &error))?;
     }
     for words in reloads(files, &pending) {
-        run(&words).map_err(|failed| failed.about("a reload has failed"))?;
+        run(&words).map_err(|failed| failed.about("a reload failed"))?;
     }
     // If it stays, the next deploy reloads in vain.
     let _ = fs::remove_file(list);

@@ -60,7 +60,7 @@ impl Machine for Agent {
                 self.metrics.end("error", seconds);
                 if !failed.tail.is_empty() {
                     let output = self.directory.path().join(OUTPUT);
-                    tracing::info!(target: NOTE, "the whole output is in {}", output.display());
+                    tracing::info!(target: NOTE, "the full output is in {}", output.display());
                 }
             }
         }
@@ -95,7 +95,7 @@ impl Machine for Agent {
         };
         let session = Session::resume(&self.connection, &key).await?;
         if session.is_some() {
-            tracing::info!(target: NOTE, "the agent before this one was killed: its session continues");
+            tracing::info!(target: NOTE, "the previous agent was killed; resuming its session");
         }
         Ok(session)
     }
@@ -146,7 +146,7 @@ impl Machine for Agent {
             .await
             .unwrap_or(false)
         {
-            tracing::warn!(target: NOTE, "the agent before this one was killed: what it ran is ended");
+            tracing::warn!(target: NOTE, "the previous agent was killed; terminated its command");
         }
     }
 
@@ -198,17 +198,17 @@ impl Machine for Agent {
         };
         match intervene_on(session, command, &self.settings.host, Timestamp::now()).await {
             Ending::Stopped { .. } => {
-                tracing::warn!(target: NOTE, "ALL STOP is raised: no other host deploys it");
+                tracing::warn!(target: NOTE, "raised ALL STOP, so no other host deploys this version");
                 let done = Conclusion::done("ALL STOP: no host deploys and no sync runs.");
                 // Agents need not be allowed to write below /treekeeper.
                 if let Err(problem) = audit::record(session, &entry.concluded(&done, Timestamp::now())).await
                 {
-                    tracing::debug!("the stop is not in the audit log: {problem}");
+                    tracing::debug!("cannot record the stop in the audit log: {problem}");
                 }
             }
             Ending::Failed(_) | Ending::Unknown(_) if session.is_over() => return false,
-            Ending::Failed(failure) => tracing::warn!(target: NOTE, "ALL STOP is not raised: {failure}"),
-            Ending::Unknown(doubt) => tracing::warn!(target: NOTE, "ALL STOP may not be raised: {doubt}"),
+            Ending::Failed(failure) => tracing::warn!(target: NOTE, "cannot raise ALL STOP: {failure}"),
+            Ending::Unknown(doubt) => tracing::warn!(target: NOTE, "ALL STOP may not have been raised: {doubt}"),
             // The hosts should run something else by now.
             _ => {}
         }

@@ -45,9 +45,9 @@ impl Metrics {
     pub fn new() -> Metrics {
         let mut registry = Registry::with_prefix("treekeeper_agent");
         let (deploys, deploying, seconds) = (Family::default(), Gauge::default(), Gauge::default());
-        registry.register("deploys", "Deploys by their outcome", Family::clone(&deploys));
-        registry.register("deploying", "Whether a deploy runs", Gauge::clone(&deploying));
-        let took = "How long the last deploy took, with its retries";
+        registry.register("deploys", "Deploys by outcome", Family::clone(&deploys));
+        registry.register("deploying", "Whether a deploy is running", Gauge::clone(&deploying));
+        let took = "Duration of the last deploy, including retries";
         registry.register("last_deploy_seconds", took, Gauge::clone(&seconds));
         Metrics {
             registry: Arc::new(registry),

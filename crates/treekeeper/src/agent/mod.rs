@@ -101,7 +101,7 @@ impl Agent {
                 printable(node.as_str())
             )),
             Halt::NotSynced(hosts) => Problem::error(format!(
-                "nothing was deployed: {} names no commit yet",
+                "nothing was deployed: {} has no version yet",
                 printable(hosts.as_str())
             ))
             .with_hint("run `treekeeper sync` first"),
@@ -115,10 +115,10 @@ impl Agent {
         let Some(address) = self.settings.metrics else {
             return Ok(());
         };
-        let cannot_listen = |error| Problem::error(format!("cannot listen at {address}: {error}"));
+        let cannot_listen = |error| Problem::error(format!("cannot listen on {address}: {error}"));
         let listener = TcpListener::bind(address).await.map_err(cannot_listen)?;
         let address = listener.local_addr().map_err(cannot_listen)?;
-        tracing::info!(target: NOTE, "metrics are at http://{address}/metrics");
+        tracing::info!(target: NOTE, "serving metrics at http://{address}/metrics");
         tokio::spawn(self.metrics.clone().serve(listener));
         Ok(())
     }

@@ -53,7 +53,8 @@ pub fn check(settings: &AgentSettings) -> Result<(), Problem> {
             let name = printable(program);
             return Err(
                 Problem::configuration(format!("[agent] names the command {name}, {why}")).with_hint(
-                    "give the path of a program that this user may run; it is started without a shell",
+                    "use the path of a program that this user can execute; it is started \
+                     without a shell",
                 ),
             );
         }
@@ -66,7 +67,7 @@ pub fn check(settings: &AgentSettings) -> Result<(), Problem> {
             found.map_err(|error| Problem::configuration(cannot_write(&file.path, &error).message))?;
         if !destinations.insert(found.path) {
             return Err(Problem::configuration(format!(
-                "two [[agent.file]] write {}",
+                "two [[agent.file]] sections write {}",
                 file.name()
             )));
         }
@@ -78,7 +79,7 @@ pub fn check(settings: &AgentSettings) -> Result<(), Problem> {
 /// Returns why a program cannot be started in a directory, as the end of a sentence.
 fn fault(program: &str, directory: &Path) -> Option<String> {
     let Some(path) = located(program, directory) else {
-        return Some("which is not there".to_owned());
+        return Some("which does not exist".to_owned());
     };
     let mut head = Vec::new();
     fs::File::open(path).ok()?.take(256).read_to_end(&mut head).ok()?;
@@ -93,7 +94,7 @@ fn fault(program: &str, directory: &Path) -> Option<String> {
         .into_iter()
         .chain(by_env)
         .find(|name| located(name, directory).is_none())?;
-    Some(format!("whose interpreter {} is not there", quoted(missing)))
+    Some(format!("whose interpreter {} does not exist", quoted(missing)))
 }
 
 /// Returns the program that the system would start in a directory.
@@ -171,7 +172,7 @@ async fn preview_on(
         preview.add_work(settings, &files);
         return Ok(preview);
     }
-    Err(Problem::error("the version of the hosts changes all the time"))
+    Err(Problem::error("the cluster version keeps changing"))
 }
 
 impl Preview {

@@ -89,7 +89,7 @@ impl Agent {
         if self.directory.write_repair_error(error.as_deref())
             && let Some(why) = &error
         {
-            tracing::warn!(target: NOTE, "the files are not repaired: {why}");
+            tracing::warn!(target: NOTE, "cannot repair the files: {why}");
         }
         error
     }
@@ -142,9 +142,10 @@ impl Agent {
             ..new.clone()
         };
         self.rules = rules(&self.settings, &self.rules.hosts, &self.directory);
-        tracing::info!(target: NOTE, "the configuration was read again");
+        tracing::info!(target: NOTE, "reloaded the configuration");
         if self.settings != new {
-            tracing::warn!(target: NOTE, "host, role, run_directory, session_timeout and metrics change only with a restart");
+            tracing::warn!(target: NOTE, "changes to host, role, run_directory, session_timeout and metrics require a \
+                 restart");
         }
     }
 }
@@ -152,7 +153,7 @@ impl Agent {
 /// Returns what is wrong with the files of a host, as far as this user may see that; safe to print.
 pub fn wrong_file(settings: &AgentSettings) -> Option<String> {
     if let Some(why) = repair_error_in(&settings.run_directory) {
-        return Some(format!("the files are not repaired: {why}"));
+        return Some(format!("cannot repair the files: {why}"));
     }
     let error = |file: &FileSettings| fs::File::open(&file.path).err().map(|error| error.kind());
     let is_absent = |file: &&FileSettings| !file.path.exists() && error(file) == Some(ErrorKind::NotFound);
@@ -167,7 +168,7 @@ pub fn wrong_file(settings: &AgentSettings) -> Option<String> {
         .iter()
         .find(|file| file.differs() && !(file.settings.path.is_file() && error(&file.settings).is_some()))?;
     Some(format!(
-        "{} differs from what it should be",
+        "{} was modified",
         wrong.settings.name()
     ))
 }

@@ -109,7 +109,7 @@ impl RunDirectory {
         let written = written.and_then(|text| replace(&self.path.join(SESSION), &text));
         if let Err(error) = written {
             // The next agent then waits for the end of this session.
-            tracing::debug!("the session is not kept: {error}");
+            tracing::debug!("cannot save the session: {error}");
         }
     }
 
@@ -168,7 +168,7 @@ impl RunDirectory {
                 .map_err(|error| error.to_string()),
         };
         if let Err(error) = restored {
-            tracing::debug!("the status stays: {error}");
+            tracing::debug!("cannot update the status: {error}");
         }
     }
 

@@ -95,9 +95,9 @@ impl AgentSettings {
         let HostSettings { host, run_directory } = HostSettings::of(keys)?;
         if keys.deploy.is_empty() && keys.file.is_empty() {
             return Err(
-                Problem::configuration("[agent] names no `deploy` command").with_hint(
-                    "name the program that deploys a version: deploy = [\"/usr/local/bin/deploy\"]; it reads the version \
-                     from TREEKEEPER_VERSION",
+                Problem::configuration("[agent] has no `deploy` command").with_hint(
+                    "set the program that deploys a version: deploy = \
+                     [\"/usr/local/bin/deploy\"]; it reads the version from TREEKEEPER_VERSION",
                 ),
             );
         }
@@ -106,7 +106,7 @@ impl AgentSettings {
         if let Some(twice) = files.iter().find(|file| !paths.insert(&file.path)) {
             let path = twice.path.to_string_lossy();
             return Err(Problem::configuration(format!(
-                "two [[agent.file]] write {}",
+                "two [[agent.file]] sections write {}",
                 printable(&path)
             )));
         }
@@ -140,7 +140,8 @@ fn parallel(key: &CountKey) -> Result<Parallel, Problem> {
     Parallel::parse(&text).ok_or_else(|| {
         let text = quoted(&text);
         Problem::configuration(format!(
-            "max_parallel in [agent] is {text}: neither a number of hosts from 1 on nor a percentage such as \"25%\""
+            "max_parallel in [agent] is {text}, but must be a positive number or a percentage \
+             such as \"25%\""
         ))
     })
 }
@@ -161,7 +162,7 @@ fn loopback(text: &str) -> Result<SocketAddr, Problem> {
     address.ok_or_else(|| {
         let text = quoted(text);
         Problem::configuration(format!(
-            "metrics in [agent] is {text}, not a port of this machine such as \"127.0.0.1:9110\""
+            "metrics in [agent] is {text}, not a loopback address such as \"127.0.0.1:9110\""
         ))
     })
 }

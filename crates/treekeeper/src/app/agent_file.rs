@@ -35,23 +35,23 @@ impl FileSettings {
         let name = printable(&keys.path.to_string_lossy()).into_owned();
         let wrong = |why: String| Problem::configuration(format!("{name} in [[agent.file]] {why}"));
         if !keys.path.is_absolute() || keys.path.file_name().is_none() {
-            return Err(wrong("is no absolute path of a file".to_owned()));
+            return Err(wrong("is not an absolute file path".to_owned()));
         }
         let from = ZnodePath::parse(&keys.from).ok().filter(|path| !path.is_root());
         let from = from.ok_or_else(|| {
             wrong(format!(
-                "is from {}, which is no znode below /",
+                "is from {}, which is not a znode below /",
                 quoted(&keys.from)
             ))
         })?;
         match (keys.format, &keys.template) {
-            (Some(FormatKey::Template), None) => return Err(wrong("names no `template`".to_owned())),
+            (Some(FormatKey::Template), None) => return Err(wrong("has no `template`".to_owned())),
             (None | Some(FormatKey::Template), _) | (_, None) => {}
-            _ => return Err(wrong("names a `template`, and a format that has none".to_owned())),
+            _ => return Err(wrong("has a `template`, but its format does not use one".to_owned())),
         }
         let mode = |text: &String| {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
-            mode.ok_or_else(|| wrong(format!("has the mode {}, not one such as \"0640\"", quoted(text))))
+            mode.ok_or_else(|| wrong(format!("has the mode {}, not an octal mode such as \"0640\"", quoted(text))))
         };
         Ok(FileSettings {
             path: keys.path.clone(),

@@ -52,7 +52,7 @@ pub async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Resul
 async fn in_time<T>(work: impl Future<Output = Result<T, ZkError>>) -> Result<T, Problem> {
     let silent = |_| {
         Problem::error(format!(
-            "ZooKeeper has not answered within {} s",
+            "ZooKeeper did not respond within {} s",
             WRITE_MAX.as_secs()
         ))
     };

@@ -421,7 +421,7 @@ fn no_such_property(
     let (path_shown, key_shown) = (printable(path.as_str()), printable(key));
     if live.is_none_or(|live| live.get(key).is_none()) {
         return Err(Problem::error(format!(
-            "{path_shown} has no property {key_shown}, neither in the files nor live"
+            "{path_shown} has no property {key_shown}, either in the files or live"
         ))
         .with_code(Code::NO_PROPERTY)
         .with_remedy(Look::Properties(path.as_str().to_owned())));
@@ -453,7 +453,7 @@ fn place(origin: &Origin) -> PlaceReport {
 
 fn change_report(blamed: &Blamed) -> ChangeReport {
     let time = Timestamp::from_second(blamed.seconds);
-    let date = time.map_or_else(|_| "at an impossible time".to_owned(), utc);
+    let date = time.map_or_else(|_| "at an invalid time".to_owned(), utc);
     ChangeReport {
         commit: blamed.commit.as_str().to_owned(),
         author: blamed.author.clone(),

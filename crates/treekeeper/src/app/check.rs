@@ -43,7 +43,8 @@ pub fn check(overrides: &Overrides) -> ConfigCheck {
 
 fn ignored(name: &str) -> String {
     let name = printable(name);
-    format!("{name} in the environment sets no key: `treekeeper config example` lists them")
+    format!("the environment variable {name} matches no key: `treekeeper config example` lists the \
+         keys")
 }
 
 /// Returns what is wrong with each part; a part that is not configured is none.

@@ -112,14 +112,14 @@ pub fn link(target: &str, source: &str) -> Result<(ZnodePath, Setting), Problem>
         }
         _ => {
             return Err(Problem::usage(format!(
-                "{} does not name a link: give the path of a znode, a slash, and the link's name",
+                "{} is not a link path: expected a znode path, a slash and the link's name",
                 quoted(source)
             )));
         }
     };
     if target.is_empty() || name.contains(char::is_whitespace) || target.contains(char::is_whitespace) {
         return Err(Problem::usage(
-            "a link's name and target are not empty and hold no blanks",
+            "a link's name and target must not be empty or contain spaces",
         ));
     }
     let target = match target.strip_suffix('/') {
@@ -146,7 +146,7 @@ pub enum Place {
 pub fn place(path: ZnodePath, changes: &[Setting], hosts: &HostsPath) -> Result<Place, Problem> {
     if path.is_within(hosts.path()) {
         if path == *hosts.path() && changes.iter().any(|(key, _)| *key == "version") {
-            let problem = Problem::refused("the version is not set like a property");
+            let problem = Problem::refused("the version cannot be set as a property");
             return Err(problem
                 .with_code(Code::RESERVED)
                 .with_remedy(Fix::VersionByCommand));
@@ -199,7 +199,7 @@ pub async fn set_host(session: &Session, path: &ZnodePath, changes: &[Setting]) 
 
 fn reserved(path: &ZnodePath) -> Problem {
     Problem::refused(format!(
-        "{} is reserved and not written by hand",
+        "{} is reserved and cannot be edited",
         printable(path.as_str())
     ))
     .with_code(Code::RESERVED)
@@ -225,7 +225,7 @@ pub fn setting(text: &str, secret_names: &[String]) -> Result<Setting, Problem> 
     let value = expression::evaluate(source.trim()).and_then(|value| value.to_property_value(key));
     let value = value.map_err(|error| {
         if looks_secret(key, secret_names) {
-            let what = "cannot be read; what is wrong with it may be secret";
+            let what = "is invalid; details are hidden because it may be a secret";
             return Problem::usage(format!("the value of {} {what}", printable(key)));
         }
         let problem = Problem::usage(format!("the value of {}: {}", printable(key), error.message));

@@ -38,7 +38,7 @@ pub fn write(files: &[(String, SharedBytes)], place: &Path) -> Result<(), Proble
             Problem::error(format!("{place} is not empty: its files would become znodes too"))
                 .with_code(Code::FILE_SYSTEM)
                 .with_hint(format!(
-                    "name a new directory, or remove what is in it: rm -r {place}"
+                    "choose a new directory, or empty this one: rm -r {place}"
                 )),
         );
     }
@@ -99,15 +99,18 @@ pub fn path_below(path: &Path, directory: &Path) -> Option<String> {
 /// Files outside of it, and znodes that can't be mounted.
 pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, Problem> {
     let from = &path_below(files, Path::new("")).ok_or_else(|| {
-        Problem::usage("--mount is for files below the working directory, in which it writes treekeeper.toml")
-            .with_hint("run it in the directory of the tree files, and name a directory there")
+        Problem::usage("--mount writes treekeeper.toml in the working directory, so the files must be \
+             below it")
+            .with_hint("run the command in the directory of the tree files, and export into a \
+                 subdirectory")
     })?;
     let text = declaration(at, from, layout);
     let mount: Mount =
         toml::from_str(&text).map_err(|error| Problem::usage(printable(error.message()).into_owned()))?;
     if let Some(root) = mount.run_time_root() {
         return Err(Problem::refused(format!(
-            "{root} holds what a running system needs: a repository of it would undo what that writes"
+            "{root} is the runtime state of a running system, and syncing it from git would \
+             overwrite that system's changes"
         ))
         .with_code(Code::RUN_TIME_ROOT));
     }
@@ -138,7 +141,7 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
     if declared.iter().any(|known| known.mount.at == mount.at) {
         let at = printable(mount.at.as_str());
         return Err(
-            Problem::error(format!("{SETTINGS_FILE} mounts something else at {at}"))
+            Problem::error(format!("{SETTINGS_FILE} already mounts something else at {at}"))
                 .with_code(Code::MOUNTED_TWICE)
                 .with_hint("remove that mount, or correct its `from`"),
         );

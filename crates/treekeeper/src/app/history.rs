@@ -67,7 +67,7 @@ pub struct Chosen {
 /// No entry of that number that can be read; NoAuth, a lost session.
 pub async fn chosen(session: &Session, number: u64) -> Result<Chosen, Problem> {
     let mut chosen = choose(&recorded(session).await?, number).ok_or_else(|| {
-        Problem::absent(format!("the history has no deployment {number} that can be read"))
+        Problem::absent(format!("deployment {number} is not in the history, or cannot be read"))
             .with_code(Code::NO_WAY_BACK)
             .with_remedy(Look::History)
     })?;

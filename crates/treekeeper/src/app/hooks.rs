@@ -42,7 +42,7 @@ pub fn after_sync(sections: &[HookKeys]) -> Result<Vec<Hook>, Problem> {
 
 fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook, Problem> {
     let wrong = |message: &str| {
-        let message = format!("the configuration: [[{section}]]: {}", printable(message));
+        let message = format!("the machine configuration: [[{section}]]: {}", printable(message));
         Problem::error(message).with_code(Code::CONFIGURATION)
     };
     let paths = if keys.paths.is_empty() {
@@ -56,7 +56,7 @@ fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook
         } else {
             ""
         };
-        return Err(wrong(&format!("it needs {and}`run` with a program")));
+        return Err(wrong(&format!("it requires {and}`run` with a program")));
     }
     let timeout = keys
         .timeout
@@ -91,7 +91,7 @@ pub async fn follow_up(commands: &[Hook], receipt: &mut Receipt) {
             let program = command.run.first().map_or("", String::as_str);
             let why = without_secrets(&why, &[], |_| MASK.to_owned()).into_owned();
             receipt.warnings.push(format!(
-                "the tree is synced, but {} {}",
+                "the sync succeeded, but {} {}",
                 printable(program),
                 printable(&why)
             ));

@@ -27,7 +27,7 @@ const VERSIONS_MAX: usize = 10;
 pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     let gate = keys.gate;
     let only = |key: &str, word: &str| {
-        Problem::configuration(format!("{key} in [hosts] says nothing without gate = \"{word}\""))
+        Problem::configuration(format!("{key} in [hosts] has no effect without gate = \"{word}\""))
     };
     if gate != GateKey::Seen && keys.missing_after.is_some() {
         return Err(only("missing_after", "seen"));
@@ -38,7 +38,7 @@ pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     let soak = duration("hosts.soak", &keys.soak)?;
     if keys.canary.is_empty() && !soak.is_zero() {
         return Err(Problem::configuration(
-            "soak in [hosts] says nothing without a canary",
+            "soak in [hosts] has no effect without a canary",
         ));
     }
     let expected = match gate {
@@ -53,7 +53,7 @@ pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
         GateKey::Listed if keys.list.is_empty() => {
             return Err(
                 Problem::configuration("gate in [hosts] is \"listed\", but there is no list")
-                    .with_hint("name the hosts that a sync waits for: list = [\"web-1\", \"web-2\"]"),
+                    .with_hint("list the hosts that a sync waits for: list = [\"web-1\", \"web-2\"]"),
             );
         }
         GateKey::Listed => Expected::Listed(keys.list.iter().cloned().collect::<BTreeSet<_>>()),
@@ -137,7 +137,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
 pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     check(host)?;
     if is_there(session, host).await? {
-        let message = format!("host {} is there, and would be remembered again", quoted(host));
+        let message = format!("host {} is online, and would be added to the roster again", quoted(host));
         return Err(Problem::error(message).with_hint("stop its agent first"));
     }
     // Nobody has to wait for a deploy of it.
@@ -153,17 +153,17 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
 /// Returns the sentence about a host that was drained, or put back into service if `end`.
 pub fn drained(host: &str, end: bool, changed: bool) -> String {
     let said = match (end, changed) {
-        (false, true) => "is drained: with gate = \"seen\" or \"listed\" no sync waits for it",
-        (false, false) => "was drained already",
-        (true, true) => "is in service again",
-        (true, false) => "was in service already",
+        (false, true) => "is drained: with gate = \"seen\" or \"listed\", syncs do not wait for it",
+        (false, false) => "is already drained",
+        (true, true) => "is back in service",
+        (true, false) => "is already in service",
     };
     format!("Host {} {said}.", printable(host))
 }
 
 /// Returns the sentence about a host that was removed.
 pub fn removed(host: &str) -> String {
-    format!("Host {} is forgotten.", printable(host))
+    format!("Removed host {} from the roster.", printable(host))
 }
 
 async fn is_there(session: &Session, host: &str) -> Result<bool, Problem> {
@@ -180,11 +180,11 @@ pub(super) fn check_host(name: &str) -> Result<(), PathError> {
 }
 
 fn check(host: &str) -> Result<(), Problem> {
-    check_host(host).map_err(|error| Problem::usage(format!("{} is no host: {error}", quoted(host))))
+    check_host(host).map_err(|error| Problem::usage(format!("{} is not a valid host name: {error}", quoted(host))))
 }
 
 fn unknown(host: &str) -> Problem {
-    Problem::error(format!("no host {} is remembered", quoted(host)))
+    Problem::error(format!("host {} is not on the roster", quoted(host)))
         .with_code(Code::NO_NODE)
-        .with_hint("`treekeeper hosts` lists them; only treekeeper's own agents are remembered")
+        .with_hint("`treekeeper hosts` lists the hosts; only treekeeper's own agents are on the roster")
 }

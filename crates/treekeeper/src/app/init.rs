@@ -129,7 +129,7 @@ pub fn check_is_new(directory: &Path) -> Result<(), Problem> {
                 "this is a treekeeper repository: {file} already exists; nothing was written"
             ))
             .with_code(Code::FILE_SYSTEM)
-            .with_hint("name a new directory, or add a subtree with `treekeeper export`"))
+            .with_hint("choose a new directory, or add a subtree with `treekeeper export`"))
         }
         None => Ok(()),
     }
@@ -142,7 +142,8 @@ fn exists(path: &Path) -> Problem {
     ))
     .with_code(Code::FILE_SYSTEM)
     .with_hint(
-        "init never overwrites a file: name a new directory, or add a subtree with `treekeeper export`",
+        "init never overwrites a file: choose a new directory, or add a subtree with \
+         `treekeeper export`",
     )
 }
 

@@ -80,12 +80,13 @@ pub async fn named_version(
     match (meant.next(), meant.next()) {
         (Some(commit), None) => Ok((*commit).to_owned()),
         _ => Err(Problem::absent(format!(
-            "{} is no commit that was deployed here",
+            "{} is not a commit that was deployed to this cluster",
             quoted(&version)
         ))
         .with_code(Code::NO_REVISION)
         .with_hint(
-            "name another one by its complete id; `treekeeper resume` alone puts back what the stop replaced",
+            "pass the full id of another commit; without an argument, `treekeeper resume` \
+             restores the version from before the stop",
         )),
     }
 }
@@ -142,7 +143,7 @@ async fn once(link: &mut Link, command: Command, actor: &str, cancel: &Cancellat
         biased;
         ending = engine::intervene(link, command, actor, Timestamp::now()) => ending,
         () = ended => Ending::Failed(
-            Failure::new("interrupted; whether it was written is not known")
+            Failure::new("interrupted; it is unknown whether the change was written")
                 .with_code(Code::OUTCOME_UNKNOWN)
                 .with_remedy(Look::Cluster),
         ),

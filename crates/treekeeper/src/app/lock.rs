@@ -71,7 +71,7 @@ impl CandidateName {
             None => {
                 let directories: Vec<&str> = queues.iter().map(|queue| queue.directory()).collect();
                 Err(Problem::usage(format!(
-                    "{} is not a node of a lock: those are directly below {}",
+                    "{} is not a lock entry: those are directly below {}",
                     printable(text),
                     directories.join(" and ")
                 ))
@@ -106,14 +106,14 @@ pub async fn break_candidate(session: &Session, named: &CandidateName) -> Result
     };
     match zk::break_candidate(session, candidate).await? {
         Broken::Removed => {}
-        Broken::Gone => return Err(kept("went by itself meanwhile", Candidate::LookNow)),
+        Broken::Gone => return Err(kept("has already been released", Candidate::LookNow)),
         Broken::Changed => {
-            let why = "was changed meanwhile and is left alone";
+            let why = "was modified concurrently";
             return Err(kept(why, Candidate::LookAgain));
         }
         Broken::HasChildren => {
             let step = Candidate::DeleteChildren(candidate.path.clone());
-            return Err(kept("has children, which no locker makes", step));
+            return Err(kept("has children, so it is not a lock entry", step));
         }
     }
     let left = zk::contenders(session, LockStyle::Both).await?;
@@ -125,11 +125,11 @@ fn the_one<'c>(all: &'c [Contender], named: &CandidateName) -> Result<&'c Conten
     let mut found = all.iter().filter(|contender| named.is(contender));
     match (found.next(), found.next()) {
         (Some(candidate), None) => Ok(candidate),
-        (Some(_), Some(_)) => Err(Problem::error(format!("both locks have a node {shown}"))
+        (Some(_), Some(_)) => Err(Problem::error(format!("both locks have an entry {shown}"))
             .with_code(Code::NO_CANDIDATE)
             .with_remedy(Candidate::NameWhole)),
         (None, _) => Err(
-            Problem::error(format!("no lock has a node {shown}; nothing was removed"))
+            Problem::error(format!("no lock has an entry {shown}; nothing was removed"))
                 .with_code(Code::NO_CANDIDATE)
                 .with_remedy(Candidate::ListOthers),
         ),

@@ -47,13 +47,13 @@ impl Memory {
                 .map_err(std::io::Error::from)
                 .and_then(|bytes| replace(&self.file, &bytes));
             if let Err(error) = written {
-                tracing::debug!("the generation of the cluster can't be remembered: {error}");
+                tracing::debug!("cannot record the cluster's generation: {error}");
             }
         }
         went_back.then(|| {
             format!(
-                "history rewound: the cluster was at generation {before} and is at {generation}; was ZooKeeper \
-                 restored from a backup?"
+                "history rewound: the cluster was at generation {before} and is now at \
+                 {generation}; was ZooKeeper restored from a backup?"
             )
         })
     }

@@ -28,7 +28,7 @@ pub(super) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
         .or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".local/state")));
     let Some(state) = state else {
         return Err(Problem::configuration(
-            "no place for the mirror: neither XDG_STATE_HOME nor HOME is set",
+            "no directory for the git mirror: neither XDG_STATE_HOME nor HOME is set",
         )
         .with_remedy(Fix::MirrorPlace));
     };

@@ -122,7 +122,7 @@ fn name(keys: &NotifyKeys, way: &Way, number: usize) -> Result<String, Problem> 
     match !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_plain) {
         true => Ok(name),
         false => Err(wrong(
-            "has a name that is not 1 to 40 letters, digits, dots and dashes",
+            "needs a name of 1 to 40 letters, digits, dots and dashes",
         )),
     }
 }
@@ -145,7 +145,7 @@ fn way(keys: &NotifyKeys) -> Result<Way, Problem> {
 }
 
 fn address(what: &str, text: &str) -> Result<Address, Problem> {
-    Address::parse(text).map_err(|why| Problem::configuration(format!("{what} can't be used: {why}")))
+    Address::parse(text).map_err(|why| Problem::configuration(format!("{what} is invalid: {why}")))
 }
 
 /// Refuses an address to which a secret would be sent in the clear.
@@ -153,7 +153,7 @@ fn private(what: &str, address: &Address) -> Result<(), Problem> {
     match address.is_private() {
         true => Ok(()),
         false => Err(Problem::configuration(format!(
-            "{what}: a secret would be sent to {address} in the clear; use https"
+            "{what}: a secret would be sent to {address} unencrypted; use https"
         ))),
     }
 }
@@ -161,20 +161,21 @@ fn private(what: &str, address: &Address) -> Result<(), Problem> {
 /// Reads the key that requests are signed with: text, or base64 after `whsec_`.
 fn signing_key(place: Option<&SecretPlace>) -> Result<Vec<u8>, Problem> {
     let Some(place) = place else {
-        return Err(wrong("with url needs a secret that its requests are signed with")
-            .with_hint("`echo whsec_$(openssl rand -base64 32)` makes one: secret = { file = \"/etc/treekeeper/notify\" }"));
+        return Err(wrong("with url needs a secret to sign its requests")
+            .with_hint("generate one with `echo whsec_$(openssl rand -base64 32)`, and set secret = { \
+                 file = \"/etc/treekeeper/notify\" }"));
     };
     let text = place.read("secret of [[notify]]")?;
     let key = match text.strip_prefix("whsec_") {
         Some(encoded) => STANDARD
             .decode(encoded)
-            .map_err(|_| wrong("has a secret with whsec_ and no base64 after it"))?,
+            .map_err(|_| wrong("has a secret that starts with whsec_ but is not followed by base64"))?,
         None => text.into_bytes(),
     };
     match key.len() >= SECRET_BYTES_MIN {
         true => Ok(key),
         false => Err(wrong(&format!(
-            "has a secret of {} bytes, at least {SECRET_BYTES_MIN} are needed",
+            "has a secret of {} bytes, but at least {SECRET_BYTES_MIN} are required",
             key.len()
         ))),
     }
@@ -196,7 +197,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
         wrong("needs a token").with_hint("token = { file = \"/etc/treekeeper/forge-token\" }")
     })?;
     let path = keys.repository.clone().or_else(|| repository.server_path());
-    let path = path.ok_or_else(|| wrong("needs a repository such as owner/name: git.url names none"))?;
+    let path = path.ok_or_else(|| wrong("needs a repository such as owner/name, because git.url does not contain one"))?;
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte);
     if !path.contains('/') || !path.bytes().all(is_plain) || path.split('/').any(|name| name == "..") {
         return Err(wrong(
@@ -205,7 +206,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
     }
     let token = token.read("token of [commit_status]")?.trim().to_owned();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(wrong("has a token that is empty, or is not one word"));
+        return Err(wrong("has a token that is empty or contains whitespace"));
     }
     Ok(Forge {
         kind,
@@ -270,10 +271,10 @@ mod tests {
         };
         let post = "[[notify]]\nurl = 'https://a/canary'\n";
         insta::assert_snapshot!(refused("[[notify]]\nname = 'a'", ""), @"[[notify]] needs one of command, url and slack");
-        insta::assert_snapshot!(refused(post, ""), @"[[notify]] with url needs a secret that its requests are signed with");
-        insta::assert_snapshot!(refused(&format!("{post}secret = FILE"), "canary"), @"[[notify]] has a secret of 6 bytes, at least 16 are needed");
-        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack of [[notify]] can't be used: an address such as https://HOST/PATH is expected");
-        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "http://a/canary"), @"slack of [[notify]]: a secret would be sent to http://a in the clear; use https");
+        insta::assert_snapshot!(refused(post, ""), @"[[notify]] with url needs a secret to sign its requests");
+        insta::assert_snapshot!(refused(&format!("{post}secret = FILE"), "canary"), @"[[notify]] has a secret of 6 bytes, but at least 16 are required");
+        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack of [[notify]] can't be used: expected an address such as https://HOST/PATH");
+        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "http://a/canary"), @"slack of [[notify]]: a secret would be sent to http://a unencrypted; use https");
         insta::assert_snapshot!(refused("[commit_status]\nforge = 'gitea'\ntoken = FILE", "canary"), @"[commit_status] needs the url of the forge");
         insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'", ""), @"[commit_status] needs a token");
         insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'\nrepository = '../x'\ntoken = FILE", "canary"), @"[commit_status] has a repository that is not of the form owner/name; set repository");

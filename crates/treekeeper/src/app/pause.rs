@@ -38,8 +38,8 @@ pub fn until(text: &str, now: Timestamp) -> Result<Timestamp, Problem> {
     }
     let span = duration::parse(text).ok();
     span.and_then(|span| now.checked_add(span).ok()).ok_or_else(|| {
-        Problem::usage(format!("{} is no time", quoted(text)))
-            .with_hint("give one with its zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
+        Problem::usage(format!("{} is not a valid time", quoted(text)))
+            .with_hint("use a time with its zone, such as 2026-01-02T18:00Z, or a duration such as 2h")
     })
 }
 
@@ -57,7 +57,7 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
     if pause.hold.until().is_some_and(|until| until <= now) {
         let left = before.with(pause.clone(), now);
         if let Some(wider) = left.lasting(now).find(|other| other.hold.covers(&pause.hold)) {
-            return Ok(format!("A wider pause still holds it. {}", wider.reported()));
+            return Ok(format!("A wider pause still applies. {}", wider.reported()));
         }
         if left.lasting(now).count() == before.lasting(now).count() {
             return Ok("Nothing changed: there is no such pause.".to_owned());
@@ -66,7 +66,7 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
         if let count @ 1.. = below.count() {
             let left = counted(count, "narrower pause");
             return Ok(format!(
-                "The pause has ended; `treekeeper status` lists the {left} left."
+                "The pause has ended; `treekeeper status` lists the remaining {left}."
             ));
         }
     }
@@ -86,14 +86,14 @@ pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Re
         };
         let pauses = change(&kept);
         if pauses.len() > PAUSES_MAX {
-            return Err(Problem::refused(format!("there are {PAUSES_MAX} pauses already")));
+            return Err(Problem::refused(format!("the limit of {PAUSES_MAX} pauses is reached")));
         }
         if write_own(session, PAUSES_PATH, &pauses.to_bytes(), version).await? {
             return Ok(kept);
         }
     }
     Err(Problem::busy(format!(
-        "others changed {PAUSES_PATH} {TRIES_MAX} times in a row"
+        "other clients changed {PAUSES_PATH} {TRIES_MAX} times in a row"
     )))
 }
 
@@ -127,7 +127,7 @@ fn read(data: &[u8]) -> Result<Pauses, Problem> {
     Pauses::read(data).map_err(|reason| {
         Problem::error(format!("cannot read {PAUSES_PATH}: {reason}"))
             .with_code(Code::SERVER_REFUSED)
-            .with_hint(format!("delete {PAUSES_PATH}: it holds pauses and nothing else"))
+            .with_hint(format!("delete {PAUSES_PATH}: it contains only pauses"))
     })
 }
 

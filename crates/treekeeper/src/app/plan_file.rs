@@ -82,7 +82,7 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
     let opened = File::open(file).map_err(unreadable)?;
     let read = opened.take(BYTES_MAX + 1).read_to_end(&mut bytes);
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other("it is larger than any plan")));
+        return Err(unreadable(io::Error::other("it is too large to be a plan")));
     }
     let text = super::text_file::clean_text(&bytes).map_err(unreadable)?;
     SavedPlan::read(&text).map_err(|fault| {
@@ -103,13 +103,14 @@ pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> 
         return Ok(());
     }
     let made_for = format!(
-        "the plan was made for {}, and this is {}",
+        "the plan was created for {}, but this is {}",
         printable(theirs),
         printable(ours)
     );
     Err(Problem::error(made_for)
         .with_code(Code::PLAN_FILE)
-        .with_hint("name the servers as the plan does, with `--zookeeper`, or make a new one: `treekeeper plan --out FILE`"))
+        .with_hint("pass the plan's servers with `--zookeeper`, or create a new plan with `treekeeper \
+             plan --out FILE`"))
 }
 
 fn shown(file: &Path) -> String {

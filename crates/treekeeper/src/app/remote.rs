@@ -32,7 +32,7 @@ const SILENT_MAX: Duration = Duration::from_secs(60);
 const ABSENT_MAX: Duration = Duration::from_secs(10);
 
 /// Where people have the token.
-const TOKEN_HINT: &str = "`--token-file FILE` or TREEKEEPER_TOKEN has it; `treekeeper token new` makes one";
+const TOKEN_HINT: &str = "pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new` creates one";
 
 /// Who is asked, and as whom.
 pub struct RemoteOptions {
@@ -70,13 +70,13 @@ impl Remote {
         let address = Address::parse(&options.url).map_err(Problem::usage)?;
         if options.token.is_some() && !address.is_private() && !options.allow_plaintext {
             return Err(
-                Problem::usage(format!("the token would be sent to {address} in the clear"))
-                    .with_hint("use its https address; `allow_plaintext = true` in [auth] allows it"),
+                Problem::usage(format!("the token would be sent to {address} unencrypted"))
+                    .with_hint("use its https address, or set `allow_plaintext = true` in [auth]"),
             );
         }
         let token = options.token.map(|token| {
             let mut value = HeaderValue::from_str(&format!("Bearer {}", token.trim()))
-                .map_err(|_| Problem::usage("the token has characters that no token has"))?;
+                .map_err(|_| Problem::usage("the token contains invalid characters"))?;
             value.set_sensitive(true);
             Ok::<_, Problem>(value)
         });
@@ -123,7 +123,7 @@ impl Remote {
             tokio::time::sleep((began.elapsed() / 4).clamp(POLL_MIN, POLL_MAX)).await;
             match self.action(id).await {
                 Ok(entry) if !entry.is_pending() => return Ok(entry),
-                Ok(_) if began.elapsed() > WAIT_MAX => break "it has not ended within an hour".to_owned(),
+                Ok(_) if began.elapsed() > WAIT_MAX => break "it did not finish within an hour".to_owned(),
                 Ok(_) => answered = Instant::now(),
                 Err(problem) => {
                     let is_answer = matches!(problem.kind, Kind::Absent | Kind::Denied);
@@ -142,7 +142,7 @@ impl Remote {
     /// No answer, or no such action.
     pub async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
         if !id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            return Err(Problem::usage("the id of an action has only letters and digits"));
+            return Err(Problem::usage("an action id contains only letters and digits"));
         }
         let answer = self.read(&format!("actions/{id}")).await?;
         AuditEntry::deserialize(&answer["action"]).map_err(|error| self.strange(error))
@@ -166,7 +166,7 @@ impl Remote {
             parsed if reply.status().is_success() => parsed,
             // A proxy may have passed the action on before it gave up.
             Err(_) if is_order && reply.status().is_server_error() => Err(Problem::unknown(format!(
-                "{} answers with {}; whether it was carried out is not known",
+                "{} responded with {}; it is unknown whether the action ran",
                 self.address,
                 reply.status()
             ))),
@@ -180,7 +180,7 @@ impl Remote {
 
     fn strange(&self, error: serde_json::Error) -> Problem {
         Problem::error(format!(
-            "{} does not answer as treekeeper serve does",
+            "{} does not look like treekeeper serve",
             self.address
         ))
         .with_cause(error)
@@ -190,7 +190,7 @@ impl Remote {
         let refusal: Refusal = self.parsed(reply).unwrap_or_default();
         let status = reply.status();
         let message = match refusal.reasons.is_empty() {
-            true => format!("{} answers with {status}", self.address),
+            true => format!("{} responded with {status}", self.address),
             false => refusal.reasons.join("; "),
         };
         let kind = match status {
@@ -223,7 +223,7 @@ fn unanswered(error: HttpError, is_order: bool) -> Problem {
     );
     let message = error.to_string();
     let problem = match was_sent && is_order {
-        true => Problem::unknown(format!("{message}; whether it was carried out is not known")),
+        true => Problem::unknown(format!("{message}; it is unknown whether the action ran")),
         false => Problem::error(message),
     };
     problem.with_cause(error)
@@ -232,8 +232,8 @@ fn unanswered(error: HttpError, is_order: bool) -> Problem {
 /// Returns that the outcome of an action is not known, and how to find it out.
 pub fn unknown_outcome(id: &str, why: &str) -> Problem {
     let id = printable(id);
-    Problem::unknown(format!("the outcome of action {id} is not known: {why}")).with_hint(format!(
-        "it may still run: `treekeeper audit {id}` shows it, on any replica"
+    Problem::unknown(format!("the outcome of action {id} is unknown: {why}")).with_hint(format!(
+        "it may still run: check with `treekeeper audit {id}`, on any replica"
     ))
 }
 

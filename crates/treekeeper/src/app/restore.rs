@@ -131,7 +131,7 @@ pub fn conclusion(receipt: &Receipt, secrets: &[String], pause: Option<&Pause>) 
 /// Returns the sentence about the pause of a restore that was applied.
 pub fn pause_line(receipt: &Receipt, pause: &Pause) -> Option<Line> {
     let until = utc(pause.hold.until().unwrap_or(pause.at));
-    let text = format!("Healing of the restored znodes is paused until {until}.");
+    let text = format!("Self-healing of the restored znodes is paused until {until}.");
     matches!(receipt.outcome, Outcome::Applied).then_some(Line::Text(text))
 }
 

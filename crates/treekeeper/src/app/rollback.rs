@@ -48,7 +48,7 @@ pub async fn deployed_before(session: &Session, steps: usize) -> Result<Earlier,
     let (cluster, recorded) = (cluster?, recorded?);
     let Some(deployed) = cluster.deployed() else {
         return Err(
-            Problem::absent("nothing was deployed yet, so there is no way back").with_code(Code::NO_WAY_BACK),
+            Problem::absent("nothing has been deployed yet, so there is nothing to roll back to").with_code(Code::NO_WAY_BACK),
         );
     };
     let entries: Vec<_> = recorded
@@ -61,7 +61,7 @@ pub async fn deployed_before(session: &Session, steps: usize) -> Result<Earlier,
         let reason = recorded.entry.as_ref().err()?;
         let number = recorded.number;
         Some(format!(
-            "number {number} of the history cannot be read and is passed over: {reason}"
+            "skipping history entry {number}, which cannot be read: {reason}"
         ))
     });
     let earlier = |commit: &str| Earlier {
@@ -75,7 +75,7 @@ pub async fn deployed_before(session: &Session, steps: usize) -> Result<Earlier,
             .unwrap_or(0);
         let deployments = counted(reach, "deployment");
         Problem::absent(format!(
-            "the history reaches back {deployments} before {deployed:.12}, not {steps}"
+            "the history has only {deployments} before {deployed:.12}, not {steps}"
         ))
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Look::History)

@@ -52,7 +52,7 @@ impl ServeSettings {
         };
         if schedule.poll.min(schedule.rescan) < POLL_MIN {
             return Err(Problem::configuration(
-                "serve.poll and serve.rescan are at least 1s",
+                "serve.poll and serve.rescan must be at least 1s",
             ));
         }
         Ok(ServeSettings {
@@ -105,10 +105,10 @@ impl ServeSettings {
     pub fn address(&self, tokens: &Tokens) -> Result<SocketAddr, Problem> {
         let address: SocketAddr = self.listen.parse().map_err(|_| {
             Problem::usage(format!(
-                "cannot listen at {:?}: this is no address with a port",
+                "cannot listen on {:?}: expected an address with a port",
                 self.listen
             ))
-            .with_hint("give an address such as 127.0.0.1:7070 or [::1]:0")
+            .with_hint("use an address such as 127.0.0.1:7070 or [::1]:0")
         })?;
         if address.ip().is_loopback() {
             return Ok(address);
@@ -119,15 +119,16 @@ impl ServeSettings {
         };
         if !tokens.are_required() {
             return refused(
-                "there are no tokens to know people by",
-                "`treekeeper token new NAME --role admin` makes one; name the file with its line by `tokens` in \
-                 [serve], or listen at 127.0.0.1",
+                "no tokens are configured to authenticate users",
+                "create one with `treekeeper token new NAME --role admin` and set `tokens` in \
+                 [serve] to the file with its line, or listen on 127.0.0.1",
             );
         }
         if self.tls.is_none() && !self.allow_plaintext {
             return refused(
-                "tokens would be sent in the clear",
-                "name a certificate in [serve.tls], or set `allow_plaintext = true` in [serve] if a proxy has one",
+                "tokens would be sent unencrypted",
+                "configure a certificate in [serve.tls], or set `allow_plaintext = true` in \
+                 [serve] if a proxy terminates TLS",
             );
         }
         Ok(address)
@@ -156,10 +157,10 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
     match secret.len() >= SECRET_BYTES_MIN {
         true => Ok(secret),
         false => Err(Problem::configuration(format!(
-            "a secret of [webhook] has {} bytes, at least {SECRET_BYTES_MIN} are needed",
+            "a secret in [webhook] has {} bytes, but at least {SECRET_BYTES_MIN} are required",
             secret.len()
         ))
-        .with_remedy(Remedy::said("`openssl rand -hex 32` makes one"))),
+        .with_remedy(Remedy::said("generate one with `openssl rand -hex 32`"))),
     }
 }
 
@@ -195,8 +196,8 @@ mod tests {
         let none = Tokens::default();
         insta::assert_snapshot!(listens("", &none), @"127.0.0.1:7070");
         insta::assert_snapshot!(listens("listen = '[::1]:0'", &none), @"[::1]:0");
-        insta::assert_snapshot!(listens("listen = '[::]:1'\nallow_plaintext = true", &none), @"other machines can reach [::]:1, and there are no tokens to know people by");
-        insta::assert_snapshot!(listens("listen = '10.0.0.7:1'", &tokens), @"other machines can reach 10.0.0.7:1, and tokens would be sent in the clear");
+        insta::assert_snapshot!(listens("listen = '[::]:1'\nallow_plaintext = true", &none), @"other machines can reach [::]:1, and no tokens are configured to authenticate users");
+        insta::assert_snapshot!(listens("listen = '10.0.0.7:1'", &tokens), @"other machines can reach 10.0.0.7:1, and tokens would be sent unencrypted");
         insta::assert_snapshot!(listens("listen = '10.0.0.7:1'\nallow_plaintext = true", &tokens), @"10.0.0.7:1");
     }
 
@@ -220,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_poll_without_a_pause_is_refused() {
-        insta::assert_snapshot!(settings("poll = '0s'").unwrap_err(), @"serve.poll and serve.rescan are at least 1s");
+        insta::assert_snapshot!(settings("poll = '0s'").unwrap_err(), @"serve.poll and serve.rescan must be at least 1s");
         insta::assert_snapshot!(settings("poll = 'often'").unwrap_err(), @r#"serve.poll = "often" is not a duration such as "30s""#);
     }
 
@@ -234,6 +235,6 @@ mod tests {
             previous: None,
         };
         let problem = webhook_secrets(&keys).unwrap_err().to_string();
-        insta::assert_snapshot!(problem, @"a secret of [webhook] has 7 bytes, at least 16 are needed");
+        insta::assert_snapshot!(problem, @"a secret in [webhook] has 7 bytes, but at least 16 are required");
     }
 }

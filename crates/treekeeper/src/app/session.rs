@@ -51,7 +51,7 @@ async fn on_session_for<T>(
         done = work(&session) => done,
         () = ended => Err(match grace.is_zero() {
             true => nothing_written(),
-            false => Problem::unknown("interrupted; whether it was written is not known"),
+            false => Problem::unknown("interrupted; it is unknown whether the change was written"),
         }),
     };
     session.close().await;

@@ -134,14 +134,15 @@ impl Settings {
         };
         if keys.acl == AclKey::Word(AclWord::Creator) && !options.is_authenticated() {
             return Err(Problem::configuration(
-                "[auth] says acl = \"creator\", but there are no credentials to be the creator",
+                "acl = \"creator\" in [auth] requires credentials",
             ));
         }
         if !options.may_write_what_it_creates() {
             return Err(Problem::configuration(
-                "acl in [auth] leaves treekeeper out: it could not change or delete what it creates",
+                "acl in [auth] locks treekeeper out: it could not change or delete the znodes \
+                 that it creates",
             )
-            .with_hint("give its identity cdrwa, such as with \"auth::cdrwa\" and credentials"));
+            .with_hint("grant cdrwa to its identity, for example with \"auth::cdrwa\" and credentials"));
         }
         Ok(options)
     }
@@ -150,7 +151,7 @@ impl Settings {
     fn hosts(&self) -> Result<Option<HostsPath>, Problem> {
         let path = self.config.hosts.path.as_deref();
         path.map(HostsPath::parse).transpose().map_err(|wrong| {
-            Problem::configuration(format!("path in [hosts] is not a znode for hosts: {wrong}"))
+            Problem::configuration(format!("path in [hosts] is invalid: {wrong}"))
         })
     }
 
@@ -388,7 +389,7 @@ fn credentials(keys: &AuthKeys) -> Result<Option<Credentials>, Problem> {
     Ok(match (&keys.digest, &keys.sasl) {
         (Some(_), Some(_)) => {
             return Err(Problem::configuration(
-                "[auth] names digest and sasl: use one of them",
+                "[auth] sets both digest and sasl: use only one",
             ));
         }
         (Some(place), None) => Some(Credentials::Digest(pair(
@@ -428,8 +429,9 @@ fn tls_files(keys: &TlsKeys) -> Result<TlsFiles, Problem> {
 /// Returns the certificates of the authorities that the system trusts.
 fn system_authorities() -> Result<String, Problem> {
     let lacking = || {
-        Problem::configuration("[auth.tls] names no `ca`, and the system has no list of authorities")
-            .with_hint("name the file with the certificates that signed the servers': ca = \"/etc/ssl/zookeeper-ca.pem\"")
+        Problem::configuration("[auth.tls] has no `ca`, and the system has no certificate authorities")
+            .with_hint("set the CA that signed the servers' certificates: ca = \
+                 \"/etc/ssl/zookeeper-ca.pem\"")
     };
     config::read_text(&openssl_probe::probe().cert_file.ok_or_else(lacking)?)
 }

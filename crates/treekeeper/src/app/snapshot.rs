@@ -67,7 +67,7 @@ pub async fn take(session: &Session, besides: &ZnodePath, taker: &Taker<'_>) -> 
             return Ok(Snapshot::new(taken, by, redaction, cluster, others, live));
         }
     }
-    Err(Problem::error("syncs kept changing the tree while it was read")
+    Err(Problem::error("syncs kept changing the tree while it was being read")
         .with_code(Code::PLAN_STALE)
         .with_remedy(Again::BetweenSyncs))
 }
@@ -88,7 +88,7 @@ fn wanted_roots(cluster: &ClusterReading, besides: &ZnodePath) -> Result<BTreeSe
     if let Some(top) = besides.names().next() {
         if RESERVED_ROOTS.contains(&top) {
             let top = printable(top);
-            let problem = Problem::refused(format!("/{top} is reserved, and no plan is about it"));
+            let problem = Problem::refused(format!("/{top} is reserved, and is never part of a plan"));
             return Err(problem.with_code(Code::RESERVED));
         }
         roots.insert(top.to_owned());
@@ -125,7 +125,7 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
         File::open(file).and_then(|opened| opened.take(BYTES_MAX + 1).read_to_end(&mut bytes))
     };
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
-        return Err(unreadable(io::Error::other("it is larger than any snapshot")));
+        return Err(unreadable(io::Error::other("it is too large to be a snapshot")));
     }
     let bytes = treekeeper_core::model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))

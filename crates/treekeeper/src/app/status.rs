@@ -96,7 +96,7 @@ pub async fn deployed(session: &Session) -> Result<Compared, Problem> {
     let cluster = zk::read_cluster(session, Depth::Versions).await?;
     Compared::of(&cluster).map_err(|reason| {
         Problem::absent(format!(
-            "there is no commit to hold the live tree against: {reason}"
+            "there is no commit to compare the live tree with: {reason}"
         ))
         .with_code(Code::NOTHING_TO_COMPARE)
         .with_remedy(Look::Plan)
@@ -106,7 +106,7 @@ pub async fn deployed(session: &Session) -> Result<Compared, Problem> {
 /// Returns that a path has no drift because the deployed commit does not manage it.
 pub fn unmanaged(path: &ZnodePath, deployed: &str) -> Problem {
     Problem::error(format!(
-        "{} is not managed: no file of {deployed:.12} defines it, and nothing would delete it",
+        "{} is not managed: no file in {deployed:.12} defines it, and no sync would delete it",
         printable(path.as_str())
     ))
     .with_code(Code::NOTHING_TO_COMPARE)

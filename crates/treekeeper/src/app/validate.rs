@@ -62,7 +62,7 @@ impl TreeFiles {
             }
             _ => {
                 return Err(Problem::usage(
-                    "name files, or directories of which each is a layer over those before it",
+                    "pass either files, or directories, which are layered in order",
                 ));
             }
         }

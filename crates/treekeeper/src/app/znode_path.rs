@@ -57,5 +57,5 @@ pub fn absolute(text: &str) -> Result<&str, Problem> {
 }
 
 fn wrong(text: &str, why: &dyn std::fmt::Display) -> Problem {
-    Problem::usage(format!("{} is not a znode's path: {why}", quoted(text)))
+    Problem::usage(format!("{} is not a valid znode path: {why}", quoted(text)))
 }

@@ -32,7 +32,7 @@ const WITHOUT_SESSION: [Code; 5] = [
 /// Why an action is taken.
 #[derive(Clone, Debug, Args)]
 pub struct Reason {
-    /// The reason, which the audit log records
+    /// Reason to record in the audit log
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
 }
@@ -105,7 +105,7 @@ impl Reason {
                 block_on_to_the_end(async |_| audit::record_at(&connection, &entry).await)
             };
             if let (Err(problem), Exit::Done) = (record(), conclusion.exit) {
-                say::warning(&format!("it was done, but is not in the audit log: {problem}"));
+                say::warning(&format!("the action succeeded, but could not be recorded in the audit log: {problem}"));
             }
         }
         let (Ended::Recorded(Conclusion { exit, .. }) | Ended::Unrecorded(exit)) = ended?;
@@ -131,7 +131,7 @@ impl ActionArgs {
         };
         match server.daemon(global)? {
             Some(daemon) => daemon.order(what, self.why.reason.as_deref(), waiting).map(Some),
-            None if self.no_wait => Err(Problem::usage("--no-wait is for --server")),
+            None if self.no_wait => Err(Problem::usage("--no-wait requires --server")),
             None => Ok(None),
         }
     }

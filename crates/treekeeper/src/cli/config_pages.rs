@@ -8,12 +8,12 @@ use crate::app::config::{KeyEntry, sections};
 /// The width of comments.
 const COLUMNS: usize = 98;
 
-const INTRODUCTION: &str = "The configuration of treekeeper, with every key and its default. Flags override the \
-                            environment, which overrides this file. An unknown key is an error; `treekeeper config check` \
-                            reads the file and says what is wrong, `treekeeper config show` says where each value comes \
-                            from.";
-const VARIABLES: &str = "Every key can be set in the environment too: git.url by TREEKEEPER_GIT_URL. Lists are written \
-                         there as here, or as texts with commas.";
+const INTRODUCTION: &str = "The machine configuration of treekeeper, with every key and its default. Flags override \
+     the environment, which overrides this file. An unknown key is an error. `treekeeper config \
+     check` validates the file, and `treekeeper config show` shows where each value comes \
+     from.";
+const VARIABLES: &str = "Every key can also be set in the environment: for example, TREEKEEPER_GIT_URL sets \
+     git.url. Write lists there as in this file, or as comma-separated values.";
 
 /// Returns a file that has every key as a comment.
 pub fn example() -> String {
@@ -50,7 +50,7 @@ pub fn manual() -> String {
     let source = concat!("treekeeper ", env!("CARGO_PKG_VERSION"));
     page.control("TH", ["treekeeper.toml", "5", "", source]);
     page.control("SH", ["NAME"]);
-    page.text([roman("treekeeper.toml - configuration of treekeeper(1)")]);
+    page.text([roman("treekeeper.toml - machine configuration of treekeeper(1)")]);
     page.control("SH", ["DESCRIPTION"]);
     page.text([roman(INTRODUCTION)]);
     page.control("PP", []);
@@ -73,8 +73,9 @@ pub fn manual() -> String {
     }
     page.control("SH", ["FILES"]);
     page.text([roman(
-        "/etc/treekeeper/treekeeper.toml, and over it treekeeper/treekeeper.toml in the user's configuration directory. \
-         --config or TREEKEEPER_CONFIG names another one instead.",
+        "treekeeper reads /etc/treekeeper/treekeeper.toml, and then treekeeper/treekeeper.toml \
+         in the user's configuration directory, which overrides it. --config or \
+         TREEKEEPER_CONFIG selects another file instead.",
     )]);
     page.control("SH", ["SEE ALSO"]);
     page.text([roman("treekeeper(1), treekeeper-config(1)")]);

@@ -48,9 +48,9 @@ impl DaemonLog {
             Notice::Healed(receipt) => self.healed(receipt),
             Notice::Contested(paths) => contested(paths),
             Notice::Away(problem) => say::problem_of(problem, Command::Serve),
-            Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica leads."),
+            Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),
             Notice::Elected(Role::Standby) if !self.quiet => {
-                say::say("Another replica leads: this one looks and reports.");
+                say::say("Another replica is the leader; this one is on standby.");
             }
             Notice::Action(entry) => self.action(entry),
             Notice::Elected(_) => {}
@@ -61,10 +61,10 @@ impl DaemonLog {
         let (id, by) = (printable(&entry.id), printable(&entry.by));
         match entry.state {
             ActionState::Pending | ActionState::Succeeded if self.quiet => {}
-            ActionState::Pending => say::say(&format!("{by} asks for: {}.", printable(&entry.request))),
-            ActionState::Succeeded => say::say(&format!("Action {id} of {by} succeeded.")),
+            ActionState::Pending => say::say(&format!("{by} requested: {}.", printable(&entry.request))),
+            ActionState::Succeeded => say::say(&format!("Action {id} by {by} succeeded.")),
             state => say::warning(&format!(
-                "action {id} of {by}, {}: {}",
+                "action {id} by {by}, {}: {}",
                 state.into_str(),
                 entry.sentence()
             )),
@@ -125,9 +125,9 @@ impl DaemonLog {
         match drift {
             Drift::Known(_) if drift.is_found() => {
                 say::warning(&format!("the tree has drifted: {}", drift.counted()));
-                say::hint("`treekeeper diff` shows it, `treekeeper sync --repair` repairs it");
+                say::hint("`treekeeper diff` shows the drift, and `treekeeper sync --repair` repairs it");
             }
-            Drift::Known(_) if !self.quiet => say::say("The tree is as deployed."),
+            Drift::Known(_) if !self.quiet => say::say("The tree is in sync."),
             Drift::Known(_) | Drift::Unknown(_) => {}
         }
     }
@@ -139,7 +139,7 @@ const CONTESTED_SHOWN_MAX: usize = 5;
 fn contested(paths: &[String]) {
     if !paths.is_empty() {
         say::warning(&format!(
-            "something changes {} back after every heal: left as it is until another commit",
+            "{} drifts again after every heal, so self-healing skips it until the next commit",
             listed(paths, CONTESTED_SHOWN_MAX)
         ));
     }

@@ -21,7 +21,7 @@ pub fn print_late_signal() {
     if let Some(signal) = signals::arrived() {
         let name = signal.name();
         say::say(&format!(
-            "{name} came when all was done: nothing of it is left to the next sync."
+            "{name} arrived after the operation had finished; nothing is left for the next sync."
         ));
     }
 }

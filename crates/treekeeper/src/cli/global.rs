@@ -20,27 +20,27 @@ pub struct Global {
     /// 127.0.0.1:2181]
     #[arg(short, long, global = true, value_name = "HOST:PORT[,HOST:PORT...][/CHROOT]")]
     pub zookeeper: Option<String>,
-    /// The git repository: ssh, https, or a local path
+    /// Git repository: an ssh or https URL, or a local path
     #[arg(short, long, global = true, value_name = "GIT_URL")]
     pub url: Option<String>,
-    /// The branch [default: the remote's HEAD]
+    /// Branch to deploy [default: the remote's HEAD]
     #[arg(long, global = true, value_name = "NAME")]
     pub branch: Option<String>,
-    /// Directory of the tree files in the repository; only files directly in it are read [default: its root]. Given
-    /// again, or as BASE:PROD, each is a layer over those before it
+    /// Directory of the tree files in the repository, not searched recursively [default: the root]. Repeat it, or
+    /// write BASE:PROD, to layer directories in order
     #[arg(long, global = true, value_name = "DIR")]
     pub path: Vec<String>,
-    /// Directory of the bare mirror of the repository [default: in the user's state directory]
+    /// Directory of the git mirror [default: in the user's state directory]
     #[arg(short, long, global = true, value_name = "DIR")]
     pub tree_directory: Option<PathBuf>,
-    /// Configuration file [env: TREEKEEPER_CONFIG; default: treekeeper/treekeeper.toml in the user's and the system's
-    /// configuration directory]
+    /// Machine configuration [env: TREEKEEPER_CONFIG; default: treekeeper/treekeeper.toml in the user's and the
+    /// system's configuration directory]
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// How .zkx files overlay .zk files: property by property, or replacing entire nodes as the original did
+    /// Whether .zkx overlays merge properties or replace whole znodes
     #[arg(long, global = true, value_name = "MODE", value_parser = choice::<Overlay>())]
     pub overlay: Option<Overlay>,
-    /// Which other syncers the lock excludes
+    /// Lock style, which determines the other syncers that it excludes
     #[arg(long, global = true, value_name = "STYLE", value_parser = choice::<LockStyle>())]
     pub lock: Option<LockStyle>,
     /// Print JSON on standard output
@@ -52,10 +52,10 @@ pub struct Global {
     /// Print errors only
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
-    /// Write the log, and all else on standard error, for programs: with times [default: for people]
+    /// Write standard error as a structured log with timestamps [default: plain text]
     #[arg(long, global = true, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
-    /// When to use colours
+    /// When to use color
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub color: ColorArg,
 }

@@ -89,7 +89,7 @@ fn noted(command: Command) -> Command {
 fn options(line: &[OsString]) -> Option<clap::Error> {
     let is_asked = matches!(line, [_, help, options] if help == "help" && options == "options");
     let page = Command::new("treekeeper")
-        .about("Options of every command; they can be given before or after its name")
+        .about("Options of every command; they can come before or after the command name")
         .override_usage("treekeeper [OPTIONS] <COMMAND>")
         .disable_version_flag(true);
     let asked = is_asked.then(|| Global::augment_args(page).try_get_matches_from(["treekeeper", "--help"]));

@@ -13,7 +13,7 @@ use treekeeper_core::model::printable_json;
 pub enum LogFormat {
     /// Time, level and message
     Text,
-    /// One JSON object a line: time, level, code and message
+    /// One JSON object per line: time, level, code and message
     Json,
 }
 

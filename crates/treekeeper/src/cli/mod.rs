@@ -122,16 +122,16 @@ fn answer(error: &clap::Error) -> ExitCode {
 fn refuse_misplaced_path(global: &Global, command: &Command) -> Result<(), Problem> {
     let is_znode = global.path.iter().any(|path| path.starts_with('/'));
     let hint = match command {
-        Command::Import(_) if !global.path.is_empty() => "the znode to import below is `--at PATH`",
+        Command::Import(_) if !global.path.is_empty() => "use `--at PATH` to choose the parent znode",
         Command::Ls(_) | Command::Tree(_) | Command::Export(_) | Command::Get(_) | Command::Resolve(_)
             if is_znode =>
         {
-            "give the znode's path alone, without `--path`"
+            "pass the znode path as an argument, without `--path`"
         }
         _ => return Ok(()),
     };
     let misplaced =
-        Problem::usage("--path names a directory of the repository, which this command doesn't read");
+        Problem::usage("--path selects a directory of the repository, which this command does not read");
     Err(misplaced.with_hint(hint))
 }
 

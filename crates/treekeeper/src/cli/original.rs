@@ -7,7 +7,7 @@ use clap::Args;
 /// `--zkdeployment`.
 #[derive(Debug, Args)]
 pub struct OriginalArgs {
-    /// Take host, role, run directory and `after` from the configuration of a zc.zkdeployment agent
+    /// Read host, role, run directory and `after` from a legacy agent's configuration (see docs/migration.md)
     #[arg(long, value_name = "FILE")]
     zkdeployment: Option<PathBuf>,
 }

@@ -19,11 +19,11 @@ use crate::app::settings::Redaction;
 /// How `plan`, `diff` and dry runs show a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum PlanFormatArg {
-    /// For people
+    /// Human-readable text
     Text,
-    /// As --json
+    /// The same as --json
     Json,
-    /// A comment for a pull request, of at most 60,000 bytes
+    /// A pull request comment of at most 60,000 bytes
     Markdown,
 }
 
@@ -75,7 +75,7 @@ impl View<'_> {
         let plain = View::plain(json, command);
         let format = match (format, json) {
             (Some(format), true) if format != PlanFormatArg::Json => {
-                return Err(Problem::usage("--json is --format json: give one of the two"));
+                return Err(Problem::usage("--json and --format cannot be combined"));
             }
             (format, _) => format.unwrap_or(plain.format),
         };

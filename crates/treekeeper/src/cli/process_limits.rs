@@ -39,18 +39,18 @@ pub fn set() -> Result<(), Problem> {
     }
     let allowed = files.current.unwrap_or_default();
     Err(Problem::error(format!(
-        "only {allowed} files may be open at once, {FILES_MIN} are needed"
+        "the open file limit is {allowed}, but at least {FILES_MIN} is required"
     ))
-    .with_hint("raise the limit: `ulimit -n 1024`, or LimitNOFILE= of a service"))
+    .with_hint("raise it with `ulimit -n 1024`, or LimitNOFILE= in a systemd unit"))
 }
 
 /// Refuses a clock whose time could not be written down.
 fn check_clock(now: SystemTime) -> Result<(), Problem> {
     match now.duration_since(UNIX_EPOCH) {
         Ok(since) if since.as_secs() > CLOCK_MAX => Err(Problem::error(
-            "the system's clock is at the end of the year 9999, or later",
+            "the system clock is set to the end of the year 9999 or later",
         )
-        .with_hint("set it: `date` shows it")),
+        .with_hint("check it with `date`, and correct it")),
         _ => Ok(()),
     }
 }

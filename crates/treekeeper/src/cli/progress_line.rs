@@ -99,7 +99,7 @@ fn style(work: &Work) -> ProgressStyle {
         ("", _) => "",
         (_, Amount::Uncounted) => "{msg} for {elapsed}",
         (_, Amount::Unknown) => "{msg}: {human_pos} in {elapsed}",
-        (_, Amount::Known(_)) => "{msg}: {human_pos} of {human_len} ({percent} %), about {eta} left of this",
+        (_, Amount::Known(_)) => "{msg}: {human_pos} of {human_len} ({percent}%), about {eta} left",
     };
     ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar())
 }

@@ -42,13 +42,13 @@ pub enum Waiting {
 /// The daemon that is asked.
 #[derive(Clone, Debug, Args)]
 pub struct ServerArgs {
-    /// Ask `treekeeper serve` at this address: needs a token, but neither ZooKeeper nor git
+    /// Send the request to `treekeeper serve` at this URL; requires a token, but no access to ZooKeeper or git
     #[arg(long, global = true, value_name = "URL")]
     server: Option<String>,
     /// File with the token for --server [default: the token in TREEKEEPER_TOKEN]
     #[arg(long, global = true, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// File with the authorities that sign the server's certificate [default: those that the system trusts]
+    /// CA file for the server's certificate [default: the system's certificate authorities]
     #[arg(long, global = true, value_name = "FILE")]
     server_ca: Option<PathBuf>,
 }
@@ -62,7 +62,7 @@ impl ServerArgs {
         match &self.server {
             Some(url) => self.at(url, global).map(Some),
             None if self.token_file.is_some() || self.server_ca.is_some() => {
-                Err(Problem::usage("--token-file and --server-ca are for --server"))
+                Err(Problem::usage("--token-file and --server-ca require --server"))
             }
             None => Ok(None),
         }
@@ -158,7 +158,7 @@ impl Daemon {
         print_text(&plan.text())?;
         say::warnings(&plan.warnings);
         for reason in &plan.reasons {
-            say::warning(&format!("a sync would be refused now: {}", printable(reason)));
+            say::warning(&format!("a sync would be blocked now: {}", printable(reason)));
         }
         Ok(plan)
     }
@@ -220,7 +220,7 @@ impl Daemon {
         }
         match parsed::<ActivityReport>(report)?.text() {
             Some(text) => print_folded(&text)?,
-            None => say::say("Nothing has happened since it started."),
+            None => say::say("No activity since the daemon started."),
         }
         Ok(Exit::Done)
     }
@@ -306,7 +306,7 @@ fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Re
 
 fn parsed<T: serde::de::DeserializeOwned>(report: Value) -> Result<T, Problem> {
     serde_json::from_value(report).map_err(|error| {
-        Problem::error("the daemon answers in a form that this release doesn't know").with_cause(error)
+        Problem::error("this release cannot parse the daemon's response").with_cause(error)
     })
 }
 
@@ -321,5 +321,5 @@ fn unplanned(plan: &PublishedPlan) -> Problem {
 }
 
 fn interrupted() -> Problem {
-    Problem::unknown("interrupted before the daemon has answered")
+    Problem::unknown("interrupted before the daemon responded")
 }

@@ -119,7 +119,7 @@ impl Desk {
         match recorded {
             Ok(()) => self.journal.changed(&[Topic::Activity]),
             Err(problem) => {
-                tracing::warn!(target: NOTE, "action {} is not in the audit log: {problem}", entry.id)
+                tracing::warn!(target: NOTE, "cannot record action {} in the audit log: {problem}", entry.id)
             }
         }
     }
@@ -176,7 +176,7 @@ async fn queue(link: &Link, order: &Order, id: &str) -> Result<Taken, Problem> {
     let session = link.session();
     if session.children(REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
         return Err(Problem::busy(format!(
-            "{REQUESTS_MAX} actions wait for the leader already"
+            "the queue is full: {REQUESTS_MAX} actions are waiting for the leader"
         )));
     }
     let is_abort = order.what == What::Abort;
@@ -192,11 +192,11 @@ async fn queue(link: &Link, order: &Order, id: &str) -> Result<Taken, Problem> {
     let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
     match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
         Ok(false) if is_abort => Ok(Taken::Done(Conclusion::done(
-            "Nothing to do: another abort is queued already.",
+            "Nothing to do: an abort is already queued.",
         ))),
         Ok(_) => Ok(Taken::Queued),
         Err(error @ (zk::ZkError::Deadline { .. } | zk::ZkError::SessionLost(_))) => Err(Problem::unknown(
-            format!("{error}; the action may or may not be queued"),
+            format!("{error}; the action may or may not have been queued"),
         )),
         Err(error) => Err(error.into()),
     }

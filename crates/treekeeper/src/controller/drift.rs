@@ -204,11 +204,11 @@ impl Daemon {
             }
             Err(lack @ (ZkError::NoPersistentWatches | ZkError::WatchManager)) => {
                 if self.unwatched_session.replace(session.id()) != Some(session.id()) {
-                    tracing::warn!(target: NOTE, "{lack}, so drift is found only at each rescan");
+                    tracing::warn!(target: NOTE, "{lack}, so drift is detected only at each rescan");
                 }
             }
             Err(problem) => {
-                tracing::debug!("watches nothing, and compares the tree at every rescan: {problem}")
+                tracing::debug!("cannot watch the tree, so drift is detected only at each rescan: {problem}")
             }
         }
         if was_watching || self.watching.is_some() {

@@ -105,9 +105,9 @@ impl Handle {
             .await
             .ok()
             .flatten()
-            .unwrap_or_else(|| Err("ZooKeeper does not answer".to_owned()))
+            .unwrap_or_else(|| Err("ZooKeeper is not responding".to_owned()))
         {
-            tracing::warn!(target: NOTE, "a logout counts on this replica only: {why}");
+            tracing::warn!(target: NOTE, "the sign-out applies only to this replica: {why}");
         }
     }
 
@@ -123,8 +123,8 @@ impl Handle {
         };
         let carried_out = async {
             let sent = self.orders.send(asked).await;
-            sent.map_err(|_| Problem::error("the daemon ends"))?;
-            answered.await.map_err(|_| unconfirmed("before the daemon ended"))
+            sent.map_err(|_| Problem::error("the daemon is shutting down"))?;
+            answered.await.map_err(|_| unconfirmed("before the daemon shut down"))
         };
         let in_time = tokio::time::timeout(ANSWERED_WITHIN, carried_out).await;
         let late = |_| Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs())));
@@ -190,7 +190,7 @@ impl Handle {
 /// Returns that nobody knows what became of an order: silence must never read as a stop that holds.
 fn unconfirmed(when: &str) -> Problem {
     Problem::unknown(format!(
-        "ZooKeeper has not confirmed the order {when}: it may or may not be carried out"
+        "ZooKeeper did not confirm the action {when}: it may or may not run"
     ))
-    .with_hint("look at the status when ZooKeeper answers again, and repeat the order if it is missing")
+    .with_hint("check the status when ZooKeeper is reachable again, and repeat the action if necessary")
 }

@@ -221,38 +221,38 @@ impl Measures {
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "reconcile_duration_seconds",
-            "How long looks at the newest commit take",
+            "Duration of reconciliations",
             self.looks.clone(),
         );
         registry.register("sync", "Syncs, by kind and outcome", self.syncs.clone());
         registry.register(
             "sync_duration_seconds",
-            "How long syncs take that write",
+            "Duration of syncs that write",
             self.sync_seconds.clone(),
         );
         registry.register(
             "heals",
-            "Attempts to revert changes of others, by outcome",
+            "Self-healing attempts, by outcome",
             self.heals.clone(),
         );
         registry.register(
             "notifications",
-            "Notifications and commit statuses, by what became of them",
+            "Notifications and commit statuses, by outcome",
             self.notifications.clone(),
         );
         registry.register(
             "git_fetch",
-            "Questions to the remote, by outcome",
+            "Git fetches, by outcome",
             self.fetches.clone(),
         );
         registry.register(
             "zookeeper_reconnects",
-            "Sessions that replaced another one",
+            "New ZooKeeper sessions that replaced a lost one",
             self.reconnects.clone(),
         );
         registry.register(
             "propagation_seconds",
-            "From the webhook, or else the look that found a commit, until it is found, deployed and on all hosts",
+            "Time from a webhook or poll until the commit is detected, applied and converged",
             self.propagation.clone(),
         );
         let times = self.times();
@@ -263,14 +263,14 @@ impl Measures {
         behind.set(age);
         registry.register(
             "convergence_age_seconds",
-            "How long hosts have been on their way; 0 if all have arrived",
+            "How long hosts have been converging; 0 if all have converged",
             behind,
         );
         let answered: Gauge = Gauge::default();
         answered.set(times.git_answered_at.unwrap_or(0));
         registry.register(
             "git_last_success_timestamp_seconds",
-            "When the remote last answered",
+            "Time of the last successful fetch",
             answered,
         );
     }

@@ -48,7 +48,7 @@ impl Notice {
                 Some(Note::new(ActivityKind::Drift, text))
             }
             Notice::Compared(Drift::Known(_)) => {
-                Some(Note::new(ActivityKind::Drift, "The tree is as deployed."))
+                Some(Note::new(ActivityKind::Drift, "The tree is in sync."))
             }
             Notice::Compared(Drift::Unknown(_)) => None,
             Notice::Healed(receipt) => {
@@ -62,11 +62,11 @@ impl Notice {
             Notice::Contested(paths) if paths.is_empty() => None,
             Notice::Contested(paths) => {
                 let paths = listed(paths, CONTESTED_SHOWN_MAX);
-                let text = format!("Something changes {paths} back after every heal.");
+                let text = format!("Another client keeps changing {paths} after every heal.");
                 Some(Note::new(ActivityKind::Heal, text))
             }
-            Notice::Elected(Role::Leader) => Some(Note::new(ActivityKind::Leader, "This replica leads.")),
-            Notice::Elected(Role::Standby) => Some(Note::new(ActivityKind::Leader, "Another replica leads.")),
+            Notice::Elected(Role::Leader) => Some(Note::new(ActivityKind::Leader, "This replica is the leader.")),
+            Notice::Elected(Role::Standby) => Some(Note::new(ActivityKind::Leader, "Another replica is the leader.")),
             Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
             // The journal has it with its outcome.
             Notice::Action(_) => None,
@@ -78,7 +78,7 @@ impl Notice {
 /// Returns how an abort ended.
 pub(super) fn aborted(was_running: bool) -> Conclusion {
     Conclusion::done(if was_running {
-        "The running operation ends."
+        "Aborting the running operation."
     } else {
         "Nothing to abort: no operation is running."
     })

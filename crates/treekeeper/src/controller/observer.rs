@@ -31,7 +31,7 @@ const BUSY_AFTER: Duration = Duration::from_secs(5);
 const COMPARED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Why nothing is known while the daemon's session is disconnected.
-pub(super) const DISCONNECTED: &str = "the connection to ZooKeeper is broken";
+pub(super) const DISCONNECTED: &str = "the connection to ZooKeeper is lost";
 
 /// The observer of one work.
 pub(super) struct Observer {

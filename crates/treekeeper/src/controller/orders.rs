@@ -91,7 +91,7 @@ impl Daemon {
         }
         let entry = queued.entry().concluded(ended, Timestamp::now());
         if let Err(problem) = audit::record(session, &entry).await {
-            tracing::warn!(target: NOTE, "action {} is not in the audit log: {problem}", entry.id);
+            tracing::warn!(target: NOTE, "cannot record action {} in the audit log: {problem}", entry.id);
         }
         self.journal.note_action(&entry);
         self.announce(Notice::Action(Box::new(entry))).await;
@@ -107,12 +107,13 @@ impl Daemon {
         if let Some(commit) = queued.deployed(&cluster) {
             return Ok(Conclusion {
                 commit: Some(commit.to_string()),
-                ..Conclusion::done(format!("Done at {commit:.12}, by the previous leader."))
+                ..Conclusion::done(format!("Completed at {commit:.12} by the previous leader."))
             });
         }
         if queued.overrides_a_later_stop(&cluster) {
             let refusal = Problem::stopped(
-                "ALL STOP was raised after this action was requested, so its force does not override it",
+                "ALL STOP was raised after this action was requested, so its force option does \
+                 not override the stop",
             );
             return Err(refusal.with_hint("check `treekeeper status`, then repeat the action"));
         }
@@ -265,6 +266,6 @@ fn check_reviewed(reviewed: &Revision, actual: &Revision, which: &str) -> Result
     if reviewed == actual {
         return Ok(());
     }
-    let message = format!("the plan was of {reviewed:.12}, but {which} is now {actual:.12}");
+    let message = format!("the reviewed plan was for {reviewed:.12}, but {which} is now {actual:.12}");
     Err(Problem::refused(message).with_hint("review the plan again"))
 }

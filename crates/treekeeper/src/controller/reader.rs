@@ -155,7 +155,7 @@ impl Reader {
         let found = asked.wait_for(Option::is_some).await;
         let found = found.ok().and_then(|found| found.clone());
         found.map_or_else(
-            || Err(Problem::error("the answer was lost")),
+            || Err(Problem::error("the response was lost")),
             |found| found.answer,
         )
     }
@@ -182,7 +182,7 @@ impl Reader {
             return Ok(asked.clone());
         }
         if asked.len() >= QUESTIONS_MAX {
-            return Err(Problem::busy("too many questions at once"));
+            return Err(Problem::busy("too many concurrent requests"));
         }
         let (answered, answer) = watch::channel(None);
         asked.insert(question.clone(), answer.clone());
@@ -400,5 +400,5 @@ async fn apart<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|_| Err(Problem::error("reading the repository has failed")))
+    done.unwrap_or_else(|_| Err(Problem::error("cannot read the repository")))
 }

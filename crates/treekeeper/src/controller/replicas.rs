@@ -110,7 +110,7 @@ impl Daemon {
                 Request::Look => self.hear(Event::Hook),
                 Request::Expired(id, order) => {
                     let expired =
-                        Problem::error("no leader took the action within ten minutes, so it was dropped");
+                        Problem::error("the action expired: no leader picked it up within ten minutes");
                     self.conclude(session, &queued(id, order), &(&expired).into())
                         .await;
                 }
@@ -134,5 +134,5 @@ impl Daemon {
 
 /// Returns the failure of work that needs the session that is gone.
 pub(super) fn no_session() -> Problem {
-    Failure::new("the ZooKeeper session is gone").into()
+    Failure::new("the ZooKeeper session was lost").into()
 }

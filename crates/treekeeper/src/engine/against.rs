@@ -60,18 +60,19 @@ fn perform(
                 .map_err(|lacking| {
                     let shown = treekeeper_core::model::printable(lacking.as_str()).into_owned();
                     Failure::new(format!(
-                        "{shown} is live, the commit defines it, and the snapshot does not hold it"
+                        "{shown} exists and the commit defines it, but the snapshot does not \
+                         contain it"
                     ))
                     .with_code(Code::SNAPSHOT_LACKS)
                     .with_hint(format!(
-                        "take one that does: `treekeeper export --snapshot FILE {shown}`"
+                        "create a snapshot that does: `treekeeper export --snapshot FILE {shown}`"
                     ))
                 })?;
             Answer::Observed(Box::new(live))
         }
         other => {
             return Err(Failure::new(format!(
-                "a snapshot is only good for a plan, not to {}",
+                "a snapshot can only be used to plan, not to {}",
                 other.name()
             )));
         }

@@ -174,7 +174,7 @@ impl FileSink for ChunkReader {
         self.rest.clear();
         (self.file, self.place, self.cutter) = (0, 0, Cutter::default());
         self.progress.begin(
-            "reading bytes of tree files",
+            "reading tree files (bytes)",
             Amount::Known(self.sizes.iter().sum()),
         );
         let all = files

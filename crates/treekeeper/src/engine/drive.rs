@@ -369,11 +369,11 @@ impl Driver<'_> {
                     .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len())),
             ),
             Request::CheckAccess(_) => ("reading ACLs", Amount::Uncounted),
-            Request::CheckOnServer { .. } => ("asking the server", Amount::Uncounted),
+            Request::CheckOnServer { .. } => ("checking on the server", Amount::Uncounted),
             Request::Commit(commitment) => {
                 ("applying changes", Amount::Known(commitment.plan().changes.len()))
             }
-            Request::ReadBack(plan) => ("reading changes back", Amount::Known(plan.changes.len())),
+            Request::ReadBack(plan) => ("verifying changes", Amount::Known(plan.changes.len())),
             // Anything that does not depend on the size of the tree is short.
             _ => ("", Amount::Uncounted),
         };
@@ -443,7 +443,7 @@ impl Driver<'_> {
             match self.reopen_once(deadline).await {
                 Ok(Some(cluster)) => return Ok(cluster),
                 Ok(None) if Instant::now() > deadline => {
-                    let action = "waiting for the lost session to end".to_owned();
+                    let action = "waiting for the lost session to expire".to_owned();
                     return Err(ZkError::Deadline { action, limit }.into());
                 }
                 Err(error) if Instant::now() > deadline => return Err(error.into()),

@@ -36,7 +36,7 @@ pub(super) async fn foresee_backup(session: &Session, receipt: &mut Receipt) {
 pub(super) async fn note_missed(session: &Session, notes: Vec<Op>) {
     if !notes.is_empty() {
         let noted = zk::write_once(session, notes).await;
-        tracing::debug!("notes which hosts are missing: {noted:?}");
+        tracing::debug!("recorded missing hosts: {noted:?}");
     }
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn dropped(session: &Session, receipt: &Receipt) -> Option<Fail
     let is_taken = zk::takes_bytes(session, bytes).await.unwrap_or(true);
     (!is_taken).then(|| {
         Failure::new(format!(
-            "the servers drop requests of {bytes} bytes, as large as a transaction of the plan"
+            "the servers drop requests of {bytes} bytes, the size of a transaction in this plan"
         ))
         .with_code(Code::REQUEST_DROPPED)
         .with_hint("lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server")
@@ -62,7 +62,7 @@ pub(super) async fn restricted(session: &Session, receipt: &Receipt) -> Vec<Rest
     };
     let found = zk::restricted(session, plan).await;
     found.unwrap_or_else(|error| {
-        tracing::debug!("the ACLs of new znodes are not known: {error}");
+        tracing::debug!("cannot determine the ACLs of new znodes: {error}");
         Vec::new()
     })
 }

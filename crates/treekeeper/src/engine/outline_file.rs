@@ -55,7 +55,7 @@ pub(super) fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<(
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let written = options.open(&new).and_then(|mut file| write(&mut file));
     if let Err(error) = written.and_then(|()| fs::rename(&new, path)) {
-        tracing::debug!("{} is not kept: {error}", path.display());
+        tracing::debug!("cannot save {}: {error}", path.display());
         let _ = fs::remove_file(&new);
     }
 }

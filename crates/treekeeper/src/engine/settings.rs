@@ -188,7 +188,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     };
     if settings.mount.len() > MOUNTS_MAX {
         let mounts = settings.mount.len();
-        return Err(whole(&format!("{mounts} mounts, at most {MOUNTS_MAX} are taken")));
+        return Err(whole(&format!("{mounts} mounts; the limit is {MOUNTS_MAX}")));
     }
     let declared = |mount: Spanned<Mount>| {
         let start = mount.span().start;
@@ -270,12 +270,12 @@ fn check_size(lengths: impl ExactSizeIterator<Item = usize>) -> Result<(), Strin
     let globs = lengths.len();
     if globs > GLOBS_MAX {
         return Err(format!(
-            "{globs} globs in `protect`, at most {GLOBS_MAX} are taken"
+            "{globs} globs in `protect`; the limit is {GLOBS_MAX}"
         ));
     }
     match lengths.sum::<usize>() {
         bytes if bytes > LIST_BYTES_MAX => Err(format!(
-            "the globs in `protect` have {bytes} bytes, at most {LIST_BYTES_MAX} are taken"
+            "the globs in `protect` have {bytes} bytes; the limit is {LIST_BYTES_MAX}"
         )),
         _ => Ok(()),
     }
@@ -316,14 +316,14 @@ mod tests {
         assert_eq!(read(b"[delete]\nprotect = ['/b/**', '/a*']\n"), "/b/** /a*");
         insta::assert_snapshot!(read(b"zookeeper = 'x'\n"), @"treekeeper.toml:1 in commit cccccccccccc: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`, `ownership`");
         insta::assert_snapshot!(read(b"[delete]\nprotect = []\nznodes_max = 9\n"), @"treekeeper.toml:3 in commit cccccccccccc: unknown field `znodes_max`, expected `protect`");
-        insta::assert_snapshot!(read(b"[delete]\nprotect = ['roles']\n"), @r#"treekeeper.toml:2 in commit cccccccccccc: "roles" in `protect`: a glob begins with a slash, such as /roles/**"#);
+        insta::assert_snapshot!(read(b"[delete]\nprotect = ['roles']\n"), @r#"treekeeper.toml:2 in commit cccccccccccc: "roles" in `protect`: a glob must begin with a slash, such as /roles/**"#);
         insta::assert_snapshot!(read(b"[delete]\nprotect = ['/a\xff']\n"), @"treekeeper.toml in commit cccccccccccc: it is not UTF-8");
         let many = format!("[delete]\nprotect = [{}]\n", "'/a',".repeat(101));
-        insta::assert_snapshot!(read(many.as_bytes()), @"treekeeper.toml in commit cccccccccccc: 101 globs in `protect`, at most 100 are taken");
+        insta::assert_snapshot!(read(many.as_bytes()), @"treekeeper.toml in commit cccccccccccc: 101 globs in `protect`; the limit is 100");
         let long = format!(
             "[delete]\nprotect = [{}]\n",
             format!("'/{}',", "a".repeat(900)).repeat(20)
         );
-        insta::assert_snapshot!(read(long.as_bytes()), @"treekeeper.toml in commit cccccccccccc: the globs in `protect` have 18020 bytes, at most 16384 are taken");
+        insta::assert_snapshot!(read(long.as_bytes()), @"treekeeper.toml in commit cccccccccccc: the globs in `protect` have 18020 bytes; the limit is 16384");
     }
 }

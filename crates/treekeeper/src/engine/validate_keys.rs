@@ -47,10 +47,10 @@ pub(super) fn rules(
                     schema,
                 }| {
         if !(1..=GLOBS_MAX).contains(&paths.get_ref().len()) {
-            return Err((format!("`paths` takes 1 to {GLOBS_MAX} globs"), paths.span()));
+            return Err((format!("`paths` must have 1 to {GLOBS_MAX} globs"), paths.span()));
         }
         if let Some(schema) = schema.as_ref().filter(|_| !format.has_values()) {
-            let message = "`schema` is a JSON Schema, for the formats json, yaml and properties";
+            let message = "`schema` applies only to the formats json, yaml and properties";
             return Err((message.to_owned(), schema.span()));
         }
         Ok(Rule {

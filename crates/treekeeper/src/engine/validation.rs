@@ -87,7 +87,7 @@ pub fn regular_file(
 ) -> Result<Result<SourceFile, String>, GitError> {
     let mut entries = files.list(&[path])?.into_iter();
     Ok(match entries.find(|entry| entry.name == path.as_bytes()) {
-        None => Err("is not a file of the repository".to_owned()),
+        None => Err("is not a file in the repository".to_owned()),
         Some(entry) if !entry.is_file() => Err("is not a regular file".to_owned()),
         Some(entry) if entry.bytes > Some(bytes_max) => Err(format!("has more than {bytes_max} bytes")),
         Some(entry) => Ok(SourceFile {

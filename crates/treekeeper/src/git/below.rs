@@ -126,7 +126,7 @@ impl Below for OfCommit<'_> {
             });
             let output = output?;
             let mut entries = parse_listing(&output, sizes)
-                .map_err(|line| mirror.damaged(format!("can't read the entry {}", escape_bytes(line))))?;
+                .map_err(|line| mirror.damaged(format!("cannot read the entry {}", escape_bytes(line))))?;
             drop(output);
             kept.find_all(&mut entries);
             mirror.add_sizes(&mut entries)?;

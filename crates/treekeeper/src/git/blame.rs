@@ -42,7 +42,7 @@ impl Mirror {
             ];
             let output = mirror.git(arguments, Input::Empty)?;
             parse(&output)
-                .ok_or_else(|| mirror.damaged(format!("line {line} of {revision} can't be explained")))
+                .ok_or_else(|| mirror.damaged(format!("cannot blame line {line} of {revision}")))
         })
     }
 

@@ -58,7 +58,7 @@ impl Mirror {
             let size = lines
                 .next()
                 .and_then(|line| std::str::from_utf8(line).ok()?.parse().ok());
-            let damaged = || self.damaged(format!("can't find {}", escape_bytes(&entry.name)));
+            let damaged = || self.damaged(format!("cannot find {}", escape_bytes(&entry.name)));
             entry.bytes = Some(size.ok_or_else(damaged)?);
         }
         Ok(())
@@ -87,7 +87,7 @@ impl Mirror {
         let name = |file: usize| files.get(file).map_or("files", |entry| entry.text());
         if !finished.status.success() || read != files.len() {
             return Err(self.damaged(format!(
-                "can't read {}: {}",
+                "cannot read {}: {}",
                 escape(name(read)),
                 finished.complaint
             )));
@@ -96,7 +96,7 @@ impl Mirror {
             None => Ok(()),
             Some(file) => {
                 let id = &files[file].id;
-                Err(self.damaged(format!("{} is not what its id {id} says", escape(name(file)))))
+                Err(self.damaged(format!("{} does not match its id {id}", escape(name(file)))))
             }
         }
     }

@@ -78,17 +78,18 @@ pub(super) fn is_disk_full(detail: &str) -> bool {
 pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
     let says = |text: &str| detail.contains(text);
     if says("Host key verification failed") {
-        "as this user, connect once with ssh and check the host key before you accept it".to_owned()
+        "connect once with ssh as this user, and verify the host key before you accept it".to_owned()
     } else if says("dubious ownership") {
         // Git names the directory that it means, quoted for a shell: `.git` where there is a work tree.
         let named = detail.split_once("safe.directory ").map(|(_, rest)| rest);
         let directory = named.and_then(|rest| rest.split("; ").next()).unwrap_or(url);
         format!("if you trust its owner: git config --global --add safe.directory {directory}")
     } else if says("fsck error") || says("fsckObjects") {
-        "see which object is bad: git fsck --strict; known ones are let in by fetch.fsck.* in the git configuration"
+        "find the bad object with git fsck --strict; fetch.fsck.* in the git configuration \
+         allows known ones"
             .to_owned()
     } else {
-        format!("see whether git itself gets there as this user: git ls-remote {url}")
+        format!("check that git can reach it as this user: git ls-remote {url}")
     }
 }
 

@@ -33,10 +33,10 @@ pub enum EntryKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 pub enum HeadKind {
     /// It names a commit and no branch.
-    #[strum(to_string = "is detached, it names no branch")]
+    #[strum(to_string = "is detached")]
     Detached,
     /// It names a branch that has no commit.
-    #[strum(to_string = "names a branch that doesn't exist")]
+    #[strum(to_string = "points to a branch that does not exist")]
     Unborn,
 }
 
@@ -47,10 +47,10 @@ pub enum Limit {
     #[strum(to_string = "its running time")]
     Wall,
     /// It was silent too long.
-    #[strum(to_string = "its silence")]
+    #[strum(to_string = "its idle time")]
     Idle,
     /// It used too much processor time.
-    #[strum(to_string = "its processor time")]
+    #[strum(to_string = "its CPU time")]
     Cpu,
     /// It needed too much memory.
     #[strum(to_string = "its memory")]
@@ -90,23 +90,23 @@ pub enum GitError {
         path: String,
     },
     /// There is no git command.
-    #[error("couldn't find the git command")]
+    #[error("cannot find the git command")]
     GitMissing,
     /// A process could not be started or its output could not be read.
-    #[error("couldn't run git")]
+    #[error("cannot run git")]
     Process {
         #[source]
         source: std::io::Error,
     },
     /// Something else is where the mirror should be; it is left alone.
-    #[error("{} exists and is not a mirror made by treekeeper", shown(path))]
+    #[error("{} exists and is not a treekeeper mirror", shown(path))]
     MirrorOccupied {
         /// The mirror's directory.
         path: PathBuf,
     },
     /// The mirror stayed locked by another process.
     #[error(
-        "couldn't lock the mirror {} within {waited:?}: {} works on it",
+        "cannot lock the mirror {} within {waited:?}: {} is using it",
         shown(path),
         holder.as_deref().unwrap_or("another git or treekeeper")
     )]
@@ -126,7 +126,7 @@ pub enum GitError {
         source: std::io::Error,
     },
     /// Git could not fetch; nothing was written to ZooKeeper.
-    #[error("couldn't fetch {url} in {attempts} attempt{}: {detail}", if *attempts == 1 { "" } else { "s" })]
+    #[error("cannot fetch {url} after {attempts} attempt{}: {detail}", if *attempts == 1 { "" } else { "s" })]
     FetchFailed {
         /// Masked.
         url: String,
@@ -161,7 +161,7 @@ pub enum GitError {
         detail: String,
     },
     /// A git process was stopped by a limit.
-    #[error("git {action} was stopped: {limit} is over the limit of {allowed}")]
+    #[error("git {action} was stopped: {limit} exceeded the limit of {allowed}")]
     LimitExceeded {
         /// The git command.
         action: String,
@@ -177,7 +177,7 @@ pub enum GitError {
         detail: String,
     },
     /// A name can't be resolved before the first fetch: refs of an earlier run are never trusted.
-    #[error("couldn't resolve {name}: nothing was fetched yet")]
+    #[error("cannot resolve {name}: nothing has been fetched yet")]
     NotFetched {
         /// The branch or tag.
         name: String,
@@ -233,7 +233,7 @@ pub enum GitError {
         revision: String,
     },
     /// A directory without tree files: most likely it is the wrong one.
-    #[error("there is no tree file in {directory}{}", if let Some(name) = unread.first() {
+    #[error("no tree files in {directory}{}", if let Some(name) = unread.first() {
         format!(": {name} is not read")
     } else {
         String::new()
@@ -258,21 +258,21 @@ pub enum GitError {
         path: String,
     },
     /// A tree file is too large; it was not read.
-    #[error("{path} has {bytes} bytes, {bytes_max} are allowed")]
+    #[error("{path} has {bytes} bytes; the limit is {bytes_max}")]
     FileTooLarge {
         path: String,
         bytes: u64,
         bytes_max: u64,
     },
     /// The tree files together are too large; none was read.
-    #[error("the tree files have {bytes} bytes together, {bytes_max} are allowed")]
+    #[error("the tree files total {bytes} bytes; the limit is {bytes_max}")]
     TreeTooLarge {
         /// Their total size.
         bytes: u64,
         bytes_max: u64,
     },
     /// There are too many tree files; none was read.
-    #[error("there are {files} tree files, {files_max} are allowed")]
+    #[error("there are {files} tree files; the limit is {files_max}")]
     TooManyFiles {
         /// How many there are.
         files: usize,
@@ -321,34 +321,35 @@ impl GitError {
     /// Returns the user's next step: a command or a setting.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
-            GitError::GitMissing => "install git, or put its directory into PATH".to_owned(),
+            GitError::GitMissing => "install git, or add its directory to PATH".to_owned(),
             // Expressions are never passed to git; the user's own git can resolve them.
             GitError::NameRefused { name } if name.contains(['~', '^']) => {
-                "name the commit: `git rev-parse` prints the id of such an expression; `rollback` also takes \
-                 how many deployments to go back"
+                "pass a commit id, which `git rev-parse` prints for such an expression; \
+                 `rollback` also accepts a number of deployments"
                     .to_owned()
             }
             GitError::MirrorOccupied { path } => {
                 format!(
-                    "name another directory with --tree-directory, or move {} away",
+                    "choose another directory with --tree-directory, or move {} elsewhere",
                     shown(path)
                 )
             }
             GitError::MirrorBusy { path, .. } => {
-                format!("see who holds it: fuser {}.lock", shown(path))
+                format!("find the process with: fuser {}.lock", shown(path))
             }
             GitError::LimitExceeded {
                 limit: Limit::Idle, ..
-            } => "the remote sent nothing in that time: check that git itself reaches it as this user: git \
-                 ls-remote URL"
+            } => "the remote sent nothing in that time; check that git can reach it as this \
+                 user: git ls-remote URL"
                 .to_owned(),
             GitError::LimitExceeded { limit, .. } => {
                 let setting = limit.setting()?;
-                format!("if the repository is to be trusted, raise {setting} in [limits] of treekeeper.toml")
+                format!("if you trust the repository, raise {setting} in [limits] of the machine \
+                     configuration")
             }
             GitError::MirrorDamaged { path, .. } => {
                 format!(
-                    "check the disk; the mirror may be deleted at any time: rm -r {}",
+                    "check the disk; the mirror is safe to delete: rm -r {}",
                     shown(path)
                 )
             }
@@ -357,33 +358,33 @@ impl GitError {
             }
             GitError::NoDefaultBranch { available, .. } | GitError::BranchMissing { available, .. } => {
                 format!(
-                    "name a branch: --branch {}",
+                    "choose a branch: --branch {}",
                     available.first().map_or("NAME", String::as_str)
                 )
             }
-            GitError::RevisionMissing { .. } => "list what there is: git ls-remote URL".to_owned(),
+            GitError::RevisionMissing { .. } => "list the branches and tags: git ls-remote URL".to_owned(),
             GitError::RevisionAmbiguous { revision, .. } => {
-                format!("give the full commit id, refs/heads/{revision} or refs/tags/{revision}")
+                format!("use the full commit id, refs/heads/{revision} or refs/tags/{revision}")
             }
             GitError::DirectoryMissing { .. } | GitError::NotADirectory { .. } => {
-                "set the directory that holds the tree files with --path".to_owned()
+                "set the directory of the tree files with --path".to_owned()
             }
             GitError::NoTreeFiles { .. } => {
-                "name the directory that holds them; their names end in .zk or .zkx, in lower case".to_owned()
+                "pass their directory; tree files end in .zk or .zkx, in lower case".to_owned()
             }
             GitError::NotAFile {
                 path,
                 kind: EntryKind::Symlink,
             } => {
-                format!("commit the text itself in place of the link {path}")
+                format!("replace the link {path} with the file itself")
             }
-            GitError::NotAFile { path, .. } => format!("rename {path} so that it doesn't end in .zk or .zkx"),
+            GitError::NotAFile { path, .. } => format!("rename {path} so that it does not end in .zk or .zkx"),
             GitError::FileNameNotUtf8 { .. } => "rename the file with git mv".to_owned(),
             GitError::FileTooLarge { .. } => {
-                "split the file, or raise file_bytes in [limits] of treekeeper.toml".to_owned()
+                "split the file, or raise file_bytes in [limits] of the machine configuration".to_owned()
             }
             GitError::TreeTooLarge { .. } => {
-                "raise repository_bytes in [limits] of treekeeper.toml".to_owned()
+                "raise repository_bytes in [limits] of the machine configuration".to_owned()
             }
             _ => return self.fetch_hint(),
         })
@@ -394,19 +395,20 @@ impl GitError {
         Some(match self {
             GitError::FetchFailed { url, detail, .. } => fetch_hint(url, detail),
             GitError::RepositoryMissing { .. } => {
-                "check the path that --url or url in [git] names; a relative one starts at the working directory"
+                "check the path in --url, or url in [git]; a relative path starts at the \
+                 working directory"
                     .to_owned()
             }
             GitError::RemoteShallow { url } => format!(
-                "fetch its history: git -C {url} fetch --unshallow; actions/checkout does with fetch-depth: 0, \
-                 GitLab with GIT_DEPTH: 0"
+                "fetch its history with git -C {url} fetch --unshallow; in CI, set fetch-depth: \
+                 0 (actions/checkout) or GIT_DEPTH: 0 (GitLab)"
             ),
             GitError::RemotePartial { .. } => {
                 "clone it without a filter; or, if you trust its configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches the missing files"
                     .to_owned()
             }
             GitError::DiskFull { path, .. } => format!(
-                "free some space, or put the mirror elsewhere with --tree-directory: df -h {}",
+                "free some space (df -h {}), or move the mirror with --tree-directory",
                 path.parent().map(shown).unwrap_or_default()
             ),
             _ => return None,
@@ -431,6 +433,6 @@ fn list(branches: &[String]) -> String {
     const SHOWN_MAX: usize = 8;
     match branches {
         [] => String::new(),
-        branches => format!("; there are: {}", listed(branches, SHOWN_MAX)),
+        branches => format!("; available: {}", listed(branches, SHOWN_MAX)),
     }
 }

@@ -53,7 +53,7 @@ pub(crate) fn end_orphans(lock: &Path) {
         if is_orphan(&process.path(), lock)
             && let Ok(group) = getpgid(Some(pid))
         {
-            tracing::debug!("ends git, process {pid}, whose treekeeper is dead");
+            tracing::debug!("terminating git (process {pid}), which a dead treekeeper left behind");
             let _ = kill_process_group(group, Signal::KILL);
         }
     }

@@ -75,8 +75,8 @@ impl Mirror {
         let withheld = options.environment.withheld();
         if !withheld.is_empty() {
             tracing::debug!(
-                "git does not get these variables, since they could change what it reads or show secrets: {}; \
-                 environment in [git] passes those that it names",
+                "these variables are not passed to git, because they could change what it reads \
+                 or reveal secrets: {}; to pass one, list it in environment of [git]",
                 escape(&Vec::from_iter(withheld).join(" "))
             );
         }
@@ -237,7 +237,7 @@ impl Mirror {
                 (Some(id), Some("commit")) => Ok(Revision::parse(id)),
                 (_, Some("ambiguous")) => Err(GitError::RevisionAmbiguous {
                     revision: (*name).to_owned(),
-                    detail: "more than one commit begins so".to_owned(),
+                    detail: "more than one commit has this prefix".to_owned(),
                 }),
                 _ => Ok(None),
             }

@@ -153,7 +153,7 @@ impl Place {
     /// alternates.
     pub(crate) fn flaw(&self) -> Option<String> {
         if !self.has_own_config() {
-            return Some("its configuration was altered".to_owned());
+            return Some("its configuration was modified".to_owned());
         }
         let other_client = ["shallow", "objects/info/alternates", "info/grafts"];
         let found = other_client

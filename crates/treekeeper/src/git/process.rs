@@ -327,7 +327,7 @@ impl Runner {
             Limit::Wall => Some(format!("{:.1} s", started.elapsed().as_secs_f64())),
             _ => self.allowed(limit),
         };
-        let allowed = allowed.unwrap_or_else(|| "what was asked for".to_owned());
+        let allowed = allowed.unwrap_or_else(|| "the requested data".to_owned());
         GitError::LimitExceeded {
             action,
             limit,
@@ -379,9 +379,9 @@ impl Watch {
                 .map(|deadline| deadline.saturating_duration_since(self.started));
             let limit = self.idle_max.into_iter().chain(whole).min();
             let limit = limit.map_or_else(String::new, |limit| {
-                format!(", given up after {:.0} s", limit.as_secs_f64().max(1.0))
+                format!("; timeout {:.0} s", limit.as_secs_f64().max(1.0))
             });
-            tracing::info!(target: NOTE, "waiting for {url}, which has not answered yet{limit}");
+            tracing::info!(target: NOTE, "waiting for {url} to respond{limit}");
         }
     }
 

@@ -174,7 +174,7 @@ impl Mirror {
             }
             false => {
                 let detail = match finished.complaint.is_empty() {
-                    true => format!("git ended with {}", finished.status),
+                    true => format!("git exited with {}", finished.status),
                     false => finished.complaint,
                 };
                 Err(GitError::FetchFailed {
@@ -232,7 +232,7 @@ impl Mirror {
             attempts += 1;
             tracing::warn!(
                 target: NOTE,
-                "couldn't reach {url}: {detail}; trying again in {pause:?}, attempt {attempts} of {}",
+                "cannot reach {url}: {detail}; retrying in {pause:?} (attempt {attempts} of {})",
                 retries + 1
             );
             halt.sleep(*pause)?;

@@ -13,11 +13,11 @@ use super::mask::{SCHEMES, refused};
 use super::text::escape;
 
 /// What is allowed, for every refusal.
-const ALLOWED: &str = "allowed are ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH and a local path";
+const ALLOWED: &str = "use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path";
 /// Why a path with one of these characters is refused: what precedes an `@` may be a password with a slash in
 /// it, and a query may hold a token. All of a path is an argument of git, which every user can read.
-const NOT_IN_A_PATH: &str = "its path holds @, ? or #, where a password or a token might be (write %40, %3F or %23 for \
-                             a path, %2F for a slash in a password)";
+const NOT_IN_A_PATH: &str = "its path contains @, ? or #, which could hide a password or a token (write %40, %3F or %23 \
+     in a path, and %2F for a slash in a password)";
 /// The longest name of a user on common systems; tokens are longer.
 const USER_BYTES_MAX: usize = 32;
 /// How the tokens of the well-known forges begin.
@@ -70,7 +70,7 @@ impl GitUrl {
             return Err(refuse("it starts with a hyphen"));
         }
         if text.chars().any(char::is_control) {
-            return Err(refuse("it holds control characters"));
+            return Err(refuse("it contains control characters"));
         }
         if is_remote_helper(text) {
             return Err(refuse("remote helpers (NAME::ADDRESS) could run any program"));
@@ -131,17 +131,17 @@ fn with_scheme(scheme: &str, rest: &str, refuse: impl Fn(&str) -> GitError) -> R
             "file:// needs an absolute path, as in file:///srv/trees.git",
         )),
         "http" | "git" => Err(refuse(&format!(
-            "{scheme}:// lets anyone on the way change the tree"
+            "{scheme}:// lets anyone on the network change the tree"
         ))),
-        _ => Err(refuse("what precedes :// is not a transport of treekeeper")),
+        _ => Err(refuse("its scheme is not supported")),
     }
 }
 
 fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it names no path"))?;
+    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
     let (user, host) = split_user(authority);
     if user.is_some_and(|user| user.contains(':')) {
-        return Err(refuse("ssh takes no password from a URL"));
+        return Err(refuse("an ssh URL cannot contain a password"));
     }
     if holds_more_than_a_path(path) {
         return Err(refuse(NOT_IN_A_PATH));
@@ -151,7 +151,7 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
     }
     if user.is_some_and(looks_like_token) {
         return Err(refuse(
-            "its user looks like a token, which ssh would show to every user",
+            "its user name looks like a token, which ssh would expose to other local users",
         ));
     }
     let argument = format!("ssh://{rest}");
@@ -169,7 +169,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
         return Err(refuse("its scheme is not followed by ://"));
     }
     if path.contains('@') {
-        return Err(refuse("ssh takes no password from a URL"));
+        return Err(refuse("an ssh URL cannot contain a password"));
     }
     if holds_more_than_a_path(path) {
         return Err(refuse(NOT_IN_A_PATH));
@@ -179,7 +179,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
     }
     if user.is_some_and(looks_like_token) {
         return Err(refuse(
-            "its user looks like a token, which ssh would show to every user",
+            "its user name looks like a token, which ssh would expose to other local users",
         ));
     }
     let argument = format!("{authority}:{path}");
@@ -192,7 +192,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
 }
 
 fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
-    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it names no path"))?;
+    let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
     let (userinfo, host) = split_user(authority);
     if holds_more_than_a_path(path) {
         return Err(refuse(NOT_IN_A_PATH));
@@ -202,7 +202,7 @@ fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
     }
     let userinfo = match userinfo.map(percent_decoded) {
         Some(Some(userinfo)) if !userinfo.chars().any(char::is_control) => Some(userinfo),
-        Some(_) => return Err(refuse("its user or password is no percent-encoded text")),
+        Some(_) => return Err(refuse("its user or password is not valid percent-encoding")),
         None => None,
     };
     // A token needs no password; asked for one, git would show the token to the program that it asks.
@@ -226,7 +226,7 @@ fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
 fn local(path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
     let absolute = std::path::absolute(Path::new(path)).ok();
     let argument = absolute.as_deref().and_then(Path::to_str).map(str::to_owned);
-    let argument = argument.ok_or_else(|| refuse("the working directory can't be named"))?;
+    let argument = argument.ok_or_else(|| refuse("the working directory cannot be determined"))?;
     // `https//me:secret@host` is a path as well, but hardly meant as one.
     let is_path = !holds_more_than_a_path(path) || Path::new(&argument).exists();
     Ok(GitUrl {

@@ -30,7 +30,7 @@ impl Address {
         let is_plain =
             |url: &Url| has_host && matches!(url.scheme(), "http" | "https") && url.fragment().is_none();
         let url = Url::parse(text).ok().filter(is_plain);
-        let url = url.ok_or("an address such as https://HOST/PATH is expected")?;
+        let url = url.ok_or("expected an address such as https://HOST/PATH")?;
         if !url.username().is_empty() || url.password().is_some() {
             return Err("an address must not contain a user name or password");
         }

@@ -10,17 +10,17 @@ pub enum HttpError {
     #[error("cannot connect to {origin}: {why}")]
     Connect { origin: String, why: String },
     /// The handshake failed, most often for a certificate that is not trusted.
-    #[error("no TLS with {origin}: {why}")]
+    #[error("the TLS handshake with {origin} failed: {why}")]
     Tls { origin: String, why: String },
     /// The certificates of the authorities or the address of a proxy cannot be used.
     #[error("{0}")]
     Setup(String),
     /// The answer is no HTTP, or incomplete.
-    #[error("{origin} broke off: {why}")]
+    #[error("{origin} closed the connection: {why}")]
     Broken { origin: String, why: String },
-    #[error("the answer of {0} is too long")]
+    #[error("the response from {0} is too large")]
     TooLong(String),
-    #[error("{origin} did not answer within {} s", limit.as_secs())]
+    #[error("{origin} did not respond within {} s", limit.as_secs())]
     Late { origin: String, limit: Duration },
 }
 

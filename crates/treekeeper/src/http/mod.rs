@@ -124,7 +124,7 @@ impl Client {
         let mut needs_tls = address.is_encrypted();
         if let Some((name, url)) = proxy_for(address) {
             let wrong =
-                |_| HttpError::Setup(format!("{name} in the environment is not the address of a proxy"));
+                |_| HttpError::Setup(format!("the environment variable {name} is not a proxy address"));
             let exceptions =
                 variable(&["no_proxy", "NO_PROXY"]).and_then(|(_, list)| NoProxy::from_string(&list));
             builder = builder.proxy(Proxy::all(&url).map_err(wrong)?.no_proxy(exceptions));
@@ -137,14 +137,14 @@ impl Client {
                 Ok(all) if !all.is_empty() => builder.tls_certs_only(all),
                 _ => {
                     return Err(HttpError::Setup(
-                        "the list of authorities has no certificate".to_owned(),
+                        "the CA file contains no certificate".to_owned(),
                     ));
                 }
             },
         };
         let lacking = |_| {
             HttpError::Setup(
-                "there is no usable list of certificate authorities; install ca-certificates".to_owned(),
+                "no usable certificate authorities were found; install ca-certificates".to_owned(),
             )
         };
         builder.build().map_err(lacking)

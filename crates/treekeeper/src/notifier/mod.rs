@@ -137,7 +137,7 @@ impl Notifier {
                 () = cancel.cancelled() => break,
             };
             if let Err(error) = looked {
-                tracing::debug!("the outbox is not at hand: {error}");
+                tracing::debug!("cannot access the notification queue: {error}");
                 self.store_at = self.started.elapsed() + STORE_PAUSE;
             }
             self.send(&mut sending);
@@ -203,7 +203,7 @@ impl Notifier {
         self.store = Some(store);
         self.answered.clear();
         if lost > 0 {
-            tracing::warn!(target: NOTE, "too many notifications wait to be sent: the oldest {lost} were dropped");
+            tracing::warn!(target: NOTE, "the notification queue is full: dropped the oldest {lost}");
         }
         Ok(())
     }
@@ -259,12 +259,13 @@ impl Notifier {
         let outcome = match answer {
             Answer::Taken => "delivered",
             Answer::Refused => {
-                tracing::warn!(target: NOTE, "{name} refuses a notification: {why}");
+                tracing::warn!(target: NOTE, "{name} rejected a notification: {why}");
                 "refused"
             }
             Answer::Closed => {
                 let text = format!(
-                    "{name} is notified of nothing more until the configuration is read again: {why}"
+                    "notifications to {name} are disabled until the configuration is reloaded: \
+                     {why}"
                 );
                 tracing::warn!(target: NOTE, "{text}");
                 self.handle.note(Note::new(ActivityKind::Notification, text));
@@ -272,7 +273,7 @@ impl Notifier {
             }
             Answer::Rejected | Answer::Later => {
                 if line.attempts.has_begun_to_fail(&id) {
-                    tracing::warn!(target: NOTE, "{name} can't be notified yet: {why}");
+                    tracing::warn!(target: NOTE, "cannot notify {name} yet: {why}");
                 }
                 "retried"
             }

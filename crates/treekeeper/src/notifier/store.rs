@@ -54,7 +54,7 @@ impl Store {
         }
         Err(ZkError::Other {
             action: format!("writing {OUTBOX_PATH}"),
-            reason: format!("others changed it {TRIES_MAX} times in a row"),
+            reason: format!("other clients changed it {TRIES_MAX} times in a row"),
         })
     }
 

@@ -50,7 +50,7 @@ pub(super) async fn action(
     id: Result<Path<String>, PathRejection>,
 ) -> Response {
     let Ok(Path(id)) = id else {
-        return unclear("an action has an id");
+        return unclear("expected an action id");
     };
     match site.action(&id).await {
         Ok(entry) => answer::json(StatusCode::OK, &Reply::ok(entry.report())),
@@ -97,7 +97,7 @@ pub(super) async fn plan(
 ) -> Response {
     let Ok(Query(mut planned)) = planned else {
         return unclear(
-            "`back_to` names a commit, `restore` the number of a backup, and `text` is true or false",
+            "`back_to` must be a commit, `restore` a backup number, and `text` true or false",
         );
     };
     let Some(number) = planned.restore else {
@@ -132,7 +132,7 @@ pub(super) async fn deployment(
 ) -> Response {
     match number {
         Ok(Path(number)) => ask_in(&site, Question::Deployment(number), form).await,
-        Err(_) => unclear("a deployment has a number"),
+        Err(_) => unclear("expected a deployment number"),
     }
 }
 
@@ -212,7 +212,7 @@ async fn ask_about<T>(
     match asked.map(|Query(asked)| question(asked)) {
         Ok(Ok((question, has_text))) => ask_with(site, question, has_text).await,
         Ok(Err(problem)) => answer::problem(&problem),
-        Err(_) => unclear("`path` names the znode"),
+        Err(_) => unclear("`path` must be a znode path"),
     }
 }
 
@@ -231,7 +231,7 @@ pub(super) async fn search(
 ) -> Response {
     match wanted {
         Ok(Query(wanted)) if !wanted.text.is_empty() => ask(&site, Question::Search(wanted.text)).await,
-        _ => unclear("`text` is what to search for"),
+        _ => unclear("`text` must be the search text"),
     }
 }
 
@@ -275,7 +275,7 @@ async fn ask(site: &Site, question: Question) -> Response {
 async fn ask_in(site: &Site, question: Question, form: AskedForm) -> Response {
     match form {
         Ok(Query(form)) => ask_with(site, question, form.text).await,
-        Err(_) => unclear("`text` is true or false"),
+        Err(_) => unclear("`text` must be true or false"),
     }
 }
 
@@ -376,8 +376,8 @@ fn fitting(status: StatusCode, write: impl Fn(&mut Bounded, usize) -> fmt::Resul
         Some(json) => answer::text(status, json),
         None => answer::refusal(
             StatusCode::CONFLICT,
-            "the answer is too large",
-            Some("`treekeeper plan` and `treekeeper diff` show all of it"),
+            "the response is too large",
+            Some("`treekeeper plan` and `treekeeper diff` show the full output"),
         ),
     }
 }

@@ -63,7 +63,7 @@ pub(super) async fn asset(Path(name): Path<String>) -> Response {
             let headers = [(header::CONTENT_TYPE, asset.kind), (header::CACHE_CONTROL, kept)];
             (headers, asset.text).into_response()
         }
-        None => answer::refusal(StatusCode::NOT_FOUND, "there is nothing here", None),
+        None => answer::refusal(StatusCode::NOT_FOUND, "not found", None),
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn events(State(site): State<Arc<Site>>, headers: HeaderMap) ->
     let Ok(place) = Arc::clone(&site.streams).try_acquire_owned() else {
         return answer::refusal(
             StatusCode::SERVICE_UNAVAILABLE,
-            "too many streams of events",
+            "too many event streams",
             None,
         );
     };

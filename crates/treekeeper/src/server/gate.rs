@@ -107,10 +107,10 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
         if admits == Admits::Signers {
             site.log_refusal(Refusal::OtherHost);
         }
-        let hint = "`hosts` in [serve] lists the names of this server";
+        let hint = "add this server's names to `hosts` in [serve]";
         let refused = answer::refusal(
             StatusCode::MISDIRECTED_REQUEST,
-            "this is another host",
+            "unknown Host header",
             Some(hint),
         );
         return Err(refused.into());
@@ -226,10 +226,10 @@ impl Site {
     }
 }
 
-const WRONG: &str = "nobody has this token";
+const WRONG: &str = "invalid token";
 
 fn unauthorized(reason: &str) -> Response {
-    let hint = "send one as `Authorization: Bearer TOKEN`; `treekeeper token new` makes one";
+    let hint = "send one as `Authorization: Bearer TOKEN`; `treekeeper token new` creates one";
     let mut response = answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint));
     let scheme = HeaderValue::from_static("Bearer realm=\"treekeeper\"");
     response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
@@ -237,7 +237,7 @@ fn unauthorized(reason: &str) -> Response {
 }
 
 fn elsewhere() -> Response {
-    answer::refusal(StatusCode::FORBIDDEN, "the page of another site sent this", None)
+    answer::refusal(StatusCode::FORBIDDEN, "cross-site request rejected", None)
 }
 
 /// Reads the body of a request, so that no route waits for it.
@@ -247,12 +247,12 @@ async fn with_body(request: Request) -> Result<Request, Response> {
         Ok(Ok(bytes)) => Ok(Request::from_parts(parts, Body::from(bytes))),
         Ok(Err(_)) => Err(answer::refusal(
             StatusCode::PAYLOAD_TOO_LARGE,
-            "the body can't be read, or has more than 1 MiB",
+            "the request body is unreadable or larger than 1 MiB",
             None,
         )),
         Err(_) => Err(answer::refusal(
             StatusCode::REQUEST_TIMEOUT,
-            "the body takes too long",
+            "timed out reading the request body",
             None,
         )),
     }
@@ -269,15 +269,15 @@ async fn contained(
         Ok(Ok(response)) => response,
         Ok(Err(_)) => answer::refusal(
             StatusCode::INTERNAL_SERVER_ERROR,
-            "this is an error of treekeeper",
+            "internal error",
             None,
         ),
         Err(_) => {
             let (reason, hint) = match away() {
                 Some(reason) => (reason, sentence(&Again::AtOnce.into(), Command::Serve)),
                 None => (
-                    "the answer takes longer than 5 s".to_owned(),
-                    "ask again in a while: what has begun is finished".to_owned(),
+                    "the request timed out after 5 s".to_owned(),
+                    "retry later; work that has started continues".to_owned(),
                 ),
             };
             answer::refusal(StatusCode::SERVICE_UNAVAILABLE, &reason, Some(&hint))

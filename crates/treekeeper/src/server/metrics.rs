@@ -91,7 +91,7 @@ impl Measured<'_> {
         looks(&mut registry, self.snapshot);
         self.measures.register(&mut registry);
         let webhooks = self.hooks.counted.clone();
-        registry.register("webhook", "Webhooks, by what became of them", webhooks);
+        registry.register("webhook", "Webhooks, by outcome", webhooks);
         registry.register(
             "http_requests",
             "Requests, by route and status",
@@ -130,11 +130,11 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         };
         states.get_or_create(&label).set(i64::from(report.state == state));
     }
-    registry.register("state", "The state of the cluster: one of these is 1", states);
+    registry.register("state", "The state of the cluster: 1 for the current state", states);
     gauge(
         registry,
         "leader",
-        "Whether this replica deploys and notifies",
+        "Whether this replica is the leader",
         i64::from(report.is_leader),
     );
     gauge(
@@ -147,7 +147,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     gauge(
         registry,
         "paused",
-        "Whether people hold hosts, syncs or heals",
+        "Whether hosts, syncs or self-healing are paused",
         i64::from(is_paused),
     );
     let blocked = Family::<ReasonLabel, Gauge>::default();
@@ -157,7 +157,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     }
     registry.register(
         "blocked",
-        "Why the newest commit can't be deployed, by codes that `treekeeper explain` knows",
+        "Reasons why the newest commit is blocked, by `treekeeper explain` code",
         blocked,
     );
     if let Drift::Known(counts) = &report.drift {
@@ -179,14 +179,14 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     gauge(
         registry,
         "contested_paths",
-        "Znodes that others change back after every heal",
+        "Znodes that drift again after every heal",
         report.contested.len(),
     );
     let connected = snapshot.away.is_none() && report.observed_at.is_some();
     gauge(
         registry,
         "zookeeper_connected",
-        "Whether the cluster could be read last",
+        "Whether the last read of the cluster succeeded",
         i64::from(connected),
     );
 }
@@ -202,7 +202,7 @@ fn hosts(registry: &mut Registry, report: &DaemonReport) {
     }
     let missing = i64::try_from(report.missing.len()).unwrap_or(i64::MAX);
     hosts.get_or_create(&HostLabel { state: "missing" }).set(missing);
-    registry.register("hosts", "Hosts, by how far they are", hosts);
+    registry.register("hosts", "Hosts, by state", hosts);
 }
 
 fn host_state(host: &treekeeper_core::report::status::HostReport) -> &'static str {
@@ -225,13 +225,13 @@ fn looks(registry: &mut Registry, snapshot: &Snapshot) {
     }
     registry.register(
         "reconcile",
-        "Looks at the newest commit, by how they ended",
+        "Reconciliations, by outcome",
         looks,
     );
     gauge(
         registry,
         "reconcile_last_completed_timestamp_seconds",
-        "When a look last ended without a failure",
+        "Time of the last reconciliation that did not fail",
         counters.succeeded_at.unwrap_or(0),
     );
 }

@@ -86,9 +86,10 @@ fn described(operation: &Operation, method: &str) -> Value {
     let (status, meaning) = match method {
         "post" => (
             "202",
-            "It is done, or queued for the leader; /api/v1/actions/{id} has its outcome",
+            "The action is complete, or queued for the leader; /api/v1/actions/{id} returns its \
+             outcome",
         ),
-        _ => ("200", "As the commands print it with --json"),
+        _ => ("200", "The same JSON as the command prints with --json"),
     };
     let name = operation
         .path
@@ -97,11 +98,11 @@ fn described(operation: &Operation, method: &str) -> Value {
     let mut described = json!({
         "operationId": format!("{method}-{}", name.trim_end_matches('-')),
         "summary": operation.summary,
-        "description": format!("Needs the role {}.", operation.action.role().into_str()),
+        "description": format!("Requires the role {}.", operation.action.role().into_str()),
         "parameters": [],
         "responses": {
             status: { "description": meaning, "content": operation.answer.map_or(events, |(name, _)| content(name)) },
-            "default": { "description": "Why not", "content": content("error") },
+            "default": { "description": "The request was rejected", "content": content("error") },
         },
     });
     let mut generator = SchemaSettings::draft2020_12()

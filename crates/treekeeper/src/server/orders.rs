@@ -284,7 +284,7 @@ pub(super) async fn rollback(sent: Sent) -> Response {
     take(sent, |body: Rollback| {
         if body.target.is_empty() {
             return Err(Problem::usage(
-                "`target` is a commit, tag or branch, or how many deployments to go back",
+                "`target` must be a commit, tag, branch or number of deployments",
             ));
         }
         let overrides = Overrides {
@@ -329,13 +329,13 @@ pub(super) async fn heal(sent: Sent) -> Response {
 /// Returns the commit whose plan was reviewed, if the body names one.
 fn reviewed(commit: Option<String>) -> Result<Option<Revision>, Problem> {
     let parse = |text: String| {
-        Revision::parse(&text).ok_or_else(|| Problem::usage("`commit` is the full id of a commit"))
+        Revision::parse(&text).ok_or_else(|| Problem::usage("`commit` must be a full commit id"))
     };
     commit.map(parse).transpose()
 }
 
 fn misshapen(error: serde_json::Error) -> Problem {
-    Problem::usage(format!("the body is not what this takes: {error}"))
+    Problem::usage(format!("invalid request body: {error}"))
 }
 
 fn plainly(what: What, Plain { reason }: Plain) -> Result<Wish, Problem> {
@@ -349,17 +349,17 @@ fn plainly(what: What, Plain { reason }: Plain) -> Result<Wish, Problem> {
 fn hold(pause: &Pause) -> Result<Hold, Problem> {
     let path = pause.path.as_deref().map(znode_path).transpose()?;
     if path.is_some() && pause.what != Held::Heal {
-        return Err(Problem::usage("`path` is for a pause of `heal`"));
+        return Err(Problem::usage("`path` applies only to a pause of `heal`"));
     }
     let until = || {
         let text = pause.until.as_deref().unwrap_or_default();
-        let wrong = "`until` is a time such as 2026-01-02T03:04:05Z";
+        let wrong = "`until` must be a time such as 2026-01-02T03:04:05Z";
         text.parse::<Timestamp>().map_err(|_| Problem::usage(wrong))
     };
     Ok(match pause.what {
         Held::Hosts if pause.until.is_some() => {
             return Err(Problem::usage(
-                "hosts hold until the next sync: leave out `until`",
+                "a pause of the hosts lasts until the next sync: omit `until`",
             ));
         }
         Held::Hosts => Hold::Hosts,
@@ -391,7 +391,7 @@ async fn take<T: DeserializeOwned>(
         .as_ref()
         .is_some_and(|reason| reason.chars().count() > REASON_MAX)
     {
-        return answer::problem(&Problem::usage("the reason has more than 1,000 characters"));
+        return answer::problem(&Problem::usage("the reason is longer than 1,000 characters"));
     }
     let denied =
         needs.and_then(|action| judge(holder.as_ref(), action, &site.reception.borrow().tokens).err());
@@ -431,12 +431,12 @@ mod tests {
         ];
         insta::assert_snapshot!(said.map(held).join("\n"), @r#"
         Hosts
-        hosts hold until the next sync: leave out `until`
+        a pause of the hosts lasts until the next sync: omit `until`
         Sync { until: 2026-01-02T03:04:05Z }
-        `path` is for a pause of `heal`
-        `until` is a time such as 2026-01-02T03:04:05Z
+        `path` applies only to a pause of `heal`
+        `until` must be a time such as 2026-01-02T03:04:05Z
         Heal { path: Some("/a"), until: 2026-01-02T03:04:05Z }
-        "a" is not a znode's path: it does not start with /
+        "a" is not a valid znode path: it does not start with /
         unknown variant `everything`, expected one of `hosts`, `heal`, `sync` at line 1 column 20
         unknown field `force`, expected one of `reason`, `what`, `path`, `until` at line 1 column 23
         "#);

@@ -99,13 +99,13 @@ async fn hardened(mut response: Response) -> Response {
 }
 
 async fn nothing() -> Response {
-    answer::refusal(StatusCode::NOT_FOUND, "there is nothing here", None)
+    answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }
 
 async fn live(State(site): State<Arc<Site>>) -> Response {
     match site.handle.is_alive() {
         true => "ok\n".into_response(),
-        false => (StatusCode::SERVICE_UNAVAILABLE, "the daemon hangs\n").into_response(),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "the daemon is unresponsive\n").into_response(),
     }
 }
 
@@ -114,11 +114,11 @@ async fn ready(State(site): State<Arc<Site>>, RawQuery(query): RawQuery) -> Resp
     let snapshot = site.handle.snapshot();
     let cluster = match (&snapshot.away, &snapshot.report.observed_at) {
         (Some(why), _) => Some(why.clone()),
-        (None, None) => Some("the cluster was not read yet".to_owned()),
+        (None, None) => Some("the cluster has not been read yet".to_owned()),
         (None, Some(_)) => None,
     };
     let git = snapshot.report.git_stale_since.as_ref();
-    let git = git.map(|since| format!("git has not answered since {since}"));
+    let git = git.map(|since| format!("git has been unreachable since {since}"));
     let status = match cluster {
         Some(_) => StatusCode::SERVICE_UNAVAILABLE,
         None => StatusCode::OK,

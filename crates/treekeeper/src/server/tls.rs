@@ -21,11 +21,11 @@ pub struct Tls(Arc<ServerConfig>);
 /// Why a certificate can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsFault {
-    #[error("the file of the certificate has none in PEM")]
+    #[error("the certificate file contains no PEM certificate")]
     NoCertificate,
-    #[error("the file of the key has none in PEM, or an encrypted one")]
+    #[error("the key file contains no unencrypted PEM key")]
     NoKey,
-    #[error("the certificate and the key don't fit: {0}")]
+    #[error("the certificate and the key do not match: {0}")]
     Unfit(rustls::Error),
 }
 

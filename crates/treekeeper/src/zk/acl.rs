@@ -93,12 +93,12 @@ fn parse(entry: &str) -> Result<Acl, String> {
     let permission = letters.chars().try_fold(Permissions(0), |sum, letter| {
         let one = LETTERS.iter().find(|(known, _)| *known == letter);
         let one = one.map(|(_, one)| sum | *one);
-        one.ok_or_else(|| format!("{entry:?}: permissions are letters of cdrwa"))
+        one.ok_or_else(|| format!("{entry:?}: permissions must be letters from cdrwa"))
     })?;
     match (scheme, id) {
-        ("world", id) if id != "anyone" => Err(format!("{entry:?}: the only id of world is anyone")),
+        ("world", id) if id != "anyone" => Err(format!("{entry:?}: the id for world must be anyone")),
         ("digest", id) if !id.contains(':') => Err(format!(
-            "{entry:?}: the id of digest is USER:HASH, as `getAcl` shows it"
+            "{entry:?}: the id for digest must be USER:HASH, as `getAcl` shows it"
         )),
         _ => Ok(Acl::new(permission, scheme, id)),
     }

@@ -42,14 +42,14 @@ impl Session {
             Fault::Refused { path, cause: OpFault::NoNode, .. } => self.no_node(&path),
             Fault::Refused { action, path, cause: OpFault::NoAuth } => ZkError::Denied { action, path },
             Fault::Refused { action, path, cause: OpFault::InvalidAcl } => ZkError::of(action, &path, &Error::Server(ErrorCode::InvalidAcl)),
-            Fault::Contended { action, path, tries } => other(about(action, &path), format!("others changed it {tries} times in a row")),
+            Fault::Contended { action, path, tries } => other(about(action, &path), format!("other clients changed it {tries} times in a row")),
             Fault::Refused { action, path, cause } => other(about(action, &path), cause.to_string()),
             Fault::NoChroot if self.chroot().is_empty() => ZkError::NoNode("/".to_owned()),
             Fault::NoChroot => ZkError::NoChroot(self.chroot().to_owned()),
             Fault::Unexpected { action, path, reason } => other(about(action, &path), reason),
             Fault::CandidateGone { path } => other(
                 "taking the lock".to_owned(),
-                format!("our lock node {path} was deleted by another client"),
+                format!("another client deleted our lock entry {path}"),
             ),
             Fault::Interrupted { action, tries } => ZkError::Breaks { action, tries },
             Fault::SessionUnusable { action } => ZkError::SessionLost(action),
@@ -62,7 +62,8 @@ impl Session {
             }
             Fault::ServerUntrustworthy => other(
                 "asking about the plan".to_owned(),
-                "the server applied a transaction that checks a znode which is not there; don't trust this server"
+                "the server applied a transaction that checks a missing znode; do not trust \
+                 this server"
                     .to_owned(),
             ),
         }

@@ -19,7 +19,7 @@ const IN_FLIGHT_MAX: usize = 64;
 /// Why a backup cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupFault {
-    #[error("a part of backup {0} is missing, or was changed after it was written")]
+    #[error("part of backup {0} is missing, or was modified after it was written")]
     Damaged(u64),
     #[error(transparent)]
     Zk(#[from] ZkError),

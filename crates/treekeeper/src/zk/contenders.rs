@@ -131,6 +131,6 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
     }
     Err(ZkError::Other {
         action: format!("deleting {}", printable(path)),
-        reason: format!("the connection broke {DELETE_TRIES_MAX} times"),
+        reason: format!("the connection was lost {DELETE_TRIES_MAX} times"),
     })
 }

@@ -26,10 +26,10 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
         Err(ConnectError::Dial(DialError::NoSubjectAltName { host })) => {
             return Err(ZkError::NoSubjectAltName { host });
         }
-        Err(ConnectError::Silence) => format!("no answer within {} s", options.connect_timeout.as_secs()),
+        Err(ConnectError::Silence) => format!("no response within {} s", options.connect_timeout.as_secs()),
         Err(ConnectError::Dial(failure)) => {
             let cause: String = failure.to_string().chars().take(CHARACTERS_MAX).collect();
-            format!("no server opens a session: {}", printable(&cause))
+            format!("no server accepted a session: {}", printable(&cause))
         }
     };
     if options.tls.is_none() && lacks_quorum(&servers).await {

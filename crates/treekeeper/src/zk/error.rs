@@ -24,11 +24,13 @@ pub enum ZkError {
         tls: bool,
     },
     /// Servers answer, and have no quorum.
-    #[error("the ZooKeeper servers at {} have no quorum: too few of them run or reach each other", printable(.0))]
+    #[error("the ZooKeeper servers at {} have no quorum: too few of them are running or can reach \
+         each other", printable(.0))]
     NoQuorum(String),
     /// The server does not know a request that every sync needs.
     #[error(
-        "{0} failed: the server does not know this request; it is older than ZooKeeper 3.4, or another program"
+        "{0} failed: the server does not support this request; it is older than ZooKeeper 3.4, \
+         or is not ZooKeeper"
     )]
     TooOld(String),
     /// The configuration is invalid.
@@ -52,13 +54,14 @@ pub enum ZkError {
     #[error("the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them")]
     LocalSessions,
     /// The servers are too old for persistent watches, or are ClickHouse Keeper.
-    #[error("the servers have no persistent watches")]
+    #[error("the servers do not support persistent watches")]
     NoPersistentWatches,
     /// The servers' watch manager refuses persistent watches.
     #[error("the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches")]
     WatchManager,
     /// The servers have no SASL.
-    #[error("the servers took no credentials: they have no SASL, and the session would be anonymous")]
+    #[error("the servers ignored the credentials: SASL is not enabled, so the session would be \
+         anonymous")]
     Anonymous,
     /// The ACL denies it.
     #[error("ZooKeeper denies {action} {}", printable(path))]
@@ -67,7 +70,7 @@ pub enum ZkError {
         action: &'static str,
         path: String,
     },
-    #[error("there is no znode {}", printable(.0))]
+    #[error("znode {} does not exist", printable(.0))]
     NoNode(String),
     /// The chroot of the connection string does not exist.
     #[error("the chroot {} does not exist", printable(.0))]
@@ -76,17 +79,17 @@ pub enum ZkError {
     #[error("the ZooKeeper session was lost while {0}")]
     SessionLost(String),
     /// No answer came in time.
-    #[error("ZooKeeper did not answer within {} s while {action}", limit.as_secs())]
+    #[error("ZooKeeper did not respond within {} s while {action}", limit.as_secs())]
     Deadline {
         /// What was attempted, and on what path.
         action: String,
         limit: Duration,
     },
     /// The reply to a write was lost, and with it the session: the outcome is not known yet.
-    #[error("the connection broke while {0}: whether it was done is not known")]
+    #[error("the connection was lost while {0}, so the outcome is unknown")]
     Ambiguous(String),
     /// The connection broke every time.
-    #[error("{action} failed: the connection broke {tries} times")]
+    #[error("{action} failed: the connection was lost {tries} times")]
     Breaks {
         /// What was attempted.
         action: String,
@@ -164,26 +167,26 @@ impl ZkError {
     fn remedy(&self) -> Option<Remedy> {
         let said = match self {
             ZkError::Unreachable { tls: false, .. } => {
-                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't \
-                 speak TLS \
-                 ([auth.tls])"
+                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, \
+                 and whether it requires TLS ([auth.tls])"
             }
             ZkError::Unreachable { tls: true, .. } => {
-                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of \
-                 [auth.tls] \
-                 and the host's name fit its certificate"
+                "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS \
+                 there, and that its certificate matches the host name and `ca` in [auth.tls]"
             }
             ZkError::Denied { .. } => {
-                "give treekeeper's identity the permission, or configure the one that has it ([auth])"
+                "grant the permission to treekeeper's identity, or configure an identity that \
+                 has it in [auth]"
             }
             ZkError::NoQuorum(_) => {
-                "start the missing servers, and look into their logs; `status`, `tree` and `export` read from a server \
-                 that runs with readonlymode.enabled"
+                "start the missing servers, and check their logs; `status`, `tree` and `export` \
+                 can read from a server with readonlymode.enabled"
             }
-            ZkError::TooOld(_) => "use ZooKeeper 3.4 or newer; `treekeeper doctor` shows what a server lacks",
-            ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials that [auth] names",
+            ZkError::TooOld(_) => "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a \
+                 server lacks",
+            ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials in [auth]",
             ZkError::AuthRequired => {
-                "configure credentials in [auth], of the scheme that the servers enforce"
+                "configure credentials in [auth] for the scheme that the servers enforce"
             }
             ZkError::NoSubjectAltName { host } => {
                 let kind = if host.parse::<IpAddr>().is_ok() {
@@ -192,7 +195,7 @@ impl ZkError {
                     "dns"
                 };
                 return Some(Remedy::said(format!(
-                    "issue the certificate again, and pass `-ext SAN={kind}:{}` to keytool",
+                    "reissue the certificate, and pass `-ext SAN={kind}:{}` to keytool",
                     printable(host)
                 )));
             }
@@ -204,15 +207,15 @@ impl ZkError {
             }
             ZkError::NoChroot(path) => {
                 return Some(Remedy::said(format!(
-                    "create it: `zkCli.sh create {path}`, or correct the connection string"
+                    "create it with `zkCli.sh create {path}`, or correct the connection string"
                 )));
             }
-            ZkError::Ambiguous(_) => "run `treekeeper status` when ZooKeeper answers again",
+            ZkError::Ambiguous(_) => "run `treekeeper status` when ZooKeeper is reachable again",
             ZkError::SessionLost(_) | ZkError::Deadline { .. } => return Some(Again::AtOnce.into()),
             ZkError::Client {
                 source: Error::Server(ErrorCode::InvalidAcl),
                 ..
-            } => "check `acl` in [auth]: this server doesn't know a scheme or an id that it names",
+            } => "check `acl` in [auth]: the server does not recognize one of its schemes or ids",
             ZkError::Configuration(_)
             | ZkError::NoNode(_)
             | ZkError::Client { .. }

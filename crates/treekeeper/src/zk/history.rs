@@ -66,7 +66,7 @@ async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option
         Err(ZkError::Denied { .. }) => Ok(Some(Recorded {
             number,
             created_ms: 0,
-            entry: Err("ZooKeeper denies it".to_owned()),
+            entry: Err("permission denied".to_owned()),
         })),
         Err(error) => Err(error),
     }

@@ -72,7 +72,7 @@ impl LiveCache {
         }
         self.hear();
         if let Err(error) = self.watch.add(session, &scope.subtrees).await {
-            tracing::debug!("changes are not reported, and the tree is read: {error}");
+            tracing::debug!("cannot watch for changes, so the whole tree is read: {error}");
             self.refusals += 1;
             return false;
         }
@@ -85,7 +85,7 @@ impl LiveCache {
     fn hear(&mut self) -> bool {
         let reports = self.watch.reports();
         if reports.are_lost {
-            tracing::debug!("changes were not reported: the tree is read again");
+            tracing::debug!("some changes were missed, so the tree is read again");
             self.cache.forget();
             self.watch = TreeWatch::default();
         }

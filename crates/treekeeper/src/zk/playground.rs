@@ -64,7 +64,7 @@ impl Playground {
         }
         Err(ZkError::Other {
             action: about("deleting", &self.path),
-            reason: "something is created there again and again".to_owned(),
+            reason: "another client keeps creating znodes there".to_owned(),
         })
     }
 }

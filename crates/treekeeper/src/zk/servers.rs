@@ -18,19 +18,19 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
     let wrong = |why: String| {
         ZkError::Configuration(match connect.contains('@') {
             // It most likely holds a password, which may have any sign in it.
-            true => "the connection string has an @: it takes no user and password, those belong in [auth]"
+            true => "the connection string contains an @: credentials belong in [auth]"
                 .to_owned(),
             false => format!("the connection string {} {why}", quoted(connect)),
         })
     };
     if let Some((scheme, _)) = connect.split_once("://") {
-        return Err(wrong(format!("begins with {}: leave that out", quoted(scheme))));
+        return Err(wrong(format!("begins with {}: remove that prefix", quoted(scheme))));
     }
     let (servers, chroot) = connect.split_at(connect.find('/').unwrap_or(connect.len()));
     let chroot = chroot.trim_end_matches('/');
     if chroot.contains(',') {
         return Err(wrong(
-            "has servers after a chroot: it is written once, at the end, as in zk1,zk2/chroot".to_owned(),
+            "has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot".to_owned(),
         ));
     }
     if !chroot.is_empty() && ZnodePath::parse(chroot).is_err() {
@@ -60,7 +60,7 @@ fn with_port(server: &str) -> Result<String, String> {
         .find(|it| it.is_whitespace() || ";|\\\"'@".contains(*it))
     {
         return Err(format!(
-            "has {}: servers are separated by commas",
+            "has {}: separate servers with commas",
             quoted(&odd.to_string())
         ));
     }
@@ -81,7 +81,7 @@ fn with_port(server: &str) -> Result<String, String> {
     match is_port && !host.is_empty() {
         true => Ok(server.to_owned()),
         false if is_number && !host.is_empty() => Err(format!(
-            "has {}: a port is a number from 1 to 65535",
+            "has {}: a port must be a number from 1 to 65535",
             quoted(server)
         )),
         false => Err(format!("has {}, which is not HOST:PORT", quoted(server))),
@@ -98,7 +98,8 @@ pub(super) fn refuse_plaintext(servers: &[String]) -> Result<(), ZkError> {
     match servers.iter().find(|server| !is_local(server)) {
         None => Ok(()),
         Some(server) => Err(ZkError::Configuration(format!(
-            "credentials would go to {server} in the clear: use TLS, or set `allow_plaintext = true` in [auth]"
+            "credentials would be sent to {server} unencrypted: use TLS, or set \
+             `allow_plaintext = true` in [auth]"
         ))),
     }
 }
@@ -146,21 +147,21 @@ mod tests {
         insta::assert_snapshot!(refusals.join("\n"), @r#"
         no server in the connection string "/x"
         the connection string "a//x" has the chroot "//x", which is not a path
-        the connection string "a/x,b/x" has servers after a chroot: it is written once, at the end, as in zk1,zk2/chroot
-        the connection string "a:99999" has "a:99999": a port is a number from 1 to 65535
-        the connection string "a:0" has "a:0": a port is a number from 1 to 65535
+        the connection string "a/x,b/x" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot
+        the connection string "a:99999" has "a:99999": a port must be a number from 1 to 65535
+        the connection string "a:0" has "a:0": a port must be a number from 1 to 65535
         the connection string "a:" has "a:", which is not HOST:PORT
         the connection string ":2181" has ":2181", which is not HOST:PORT
         the connection string "a:b" has "a:b", which is not HOST:PORT
         the connection string "::1" has "::1": write an IPv6 address in brackets, as in [::1]:2181
         the connection string "::1:2181" has "::1:2181": write an IPv6 address in brackets, as in [::1]:2181
-        the connection string "zk://a" begins with "zk": leave that out
-        the connection string "a:1;b:1" has ";": servers are separated by commas
-        the connection string "a b" has " ": servers are separated by commas
+        the connection string "zk://a" begins with "zk": remove that prefix
+        the connection string "a:1;b:1" has ";": separate servers with commas
+        the connection string "a b" has " ": separate servers with commas
         the connection string "a:1:2" has "a:1:2", which is not HOST:PORT
-        the connection string has an @: it takes no user and password, those belong in [auth]
-        the connection string has an @: it takes no user and password, those belong in [auth]
-        the connection string has an @: it takes no user and password, those belong in [auth]
+        the connection string contains an @: credentials belong in [auth]
+        the connection string contains an @: credentials belong in [auth]
+        the connection string contains an @: credentials belong in [auth]
         "#);
     }
 

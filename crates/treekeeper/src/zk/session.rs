@@ -67,7 +67,7 @@ impl Presence {
     }
 }
 
-const NO_QUORUM: &str = "the servers have no quorum: what one of them knows is read, and may be old";
+const NO_QUORUM: &str = "the servers have no quorum: reading from one read-only server, whose data may be stale";
 /// After this time the user hears what is waited for.
 const QUIET_MAX: Duration = Duration::from_millis(1_500);
 /// How long closing waits for the server.
@@ -83,7 +83,7 @@ impl Session {
             return opened;
         }
         let (connect, limit) = (printable(&options.connect), options.connect_timeout.as_secs());
-        tracing::info!(target: NOTE, "waiting for ZooKeeper at {connect}, which has not answered yet, given up after {limit} s");
+        tracing::info!(target: NOTE, "waiting for ZooKeeper at {connect} to respond; timeout {limit} s");
         opening.await
     }
 

@@ -325,8 +325,8 @@ fn a_version_written_by_hand_in_the_middle_ends_the_batches() {
     let output = running.finish().expect(1);
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
-    error[TK1009]: the version or the state was changed by others while batches were applied; 2 of N batches are in the tree, which is marked as incomplete
-    hint: `treekeeper status` shows what they say now; the next sync repairs it: `treekeeper sync`
+    error[TK1009]: another client changed the version or the state while the batches were being applied; 2 of N batches were applied, which is marked as incomplete
+    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.version(), "by-hand");
     assert_eq!(tree(&scene), stopped);
@@ -380,7 +380,7 @@ fn an_editor_who_never_stops_leaves_the_marker() {
     let output = running.finish().expect(1);
     let said = talk(&output);
     assert!(said.contains(
-        "error[TK1009]: others kept changing the tree: 5 plans were overtaken, the last one at /big/g011/n009; "
+        "error[TK1009]: other clients kept changing the tree: 5 plans hit a conflict, the last one at /big/g011/n009; "
     ));
     assert!(
         said.contains(" batches are in the tree, which is marked as incomplete"),
@@ -466,8 +466,8 @@ fn a_lock_lost_in_the_middle_leaves_the_marker() {
     let output = running.finish().expect(1);
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
-    error[TK1111]: the cluster lock was taken away while the plan was applied; 2 of N batches are in the tree, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
+    error[TK1111]: the cluster lock was lost while the plan was being applied; 2 of N batches were applied, which is marked as incomplete
+    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.version(), false);
     assert_eq!(scene.phase(), format!("applying 2/{steps}"));
@@ -488,8 +488,8 @@ fn a_session_that_expires_in_the_middle_leaves_the_marker() {
     let output = running.finish().expect(1);
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @r"
-    error[TK1102]: the session was lost while the plan was applied; 3 of N batches are in the tree, which is marked as incomplete
-    hint: the next sync repairs it: `treekeeper sync`
+    error[TK1102]: the session was lost while the plan was being applied; 3 of N batches were applied, which is marked as incomplete
+    hint: run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.phase(), format!("applying 3/{steps}"));
     scene.sync(&[]).expect(0);

@@ -179,7 +179,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     assert_snapshot!(replica.said(&[&first, &second]), @"
     Stop: ALL STOP: no host deploys and no sync runs.
     Resume: Resumed: hosts should run COMMIT.
-    Abort: The running operation ends.
+    Abort: Aborting the running operation.
     Interrupted; nothing was written.
     Resume: the cluster is neither stopped nor paused: its version is COMMIT.
     Sync: queued for the leader.
@@ -211,9 +211,9 @@ fn one_replica_leads_and_the_next_takes_over() {
     waiting::wait("the news", || standby.report().commit.as_ref() == Some(&third));
     standby.wait_for("in-sync");
     assert_snapshot!(standby.said(&[&first, &second, &third]), @"
-    Another replica leads.
-    The tree is as deployed.
-    This replica leads.
+    Another replica is the leader.
+    The tree is in sync.
+    This replica is the leader.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
 }
@@ -264,7 +264,7 @@ fn a_standby_gives_orders_to_the_leader() {
         scene.session.children("/treekeeper/requests").is_empty()
     });
     assert_snapshot!(leader.said(&[&first, &second]), @"
-    The tree is as deployed.
+    The tree is in sync.
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.

@@ -100,8 +100,8 @@ fn a_holder_whose_candidate_was_deleted_writes_nothing_more() {
         .sync_with(&[], 0, || scene.session.delete(&scene.candidate()))
         .expect(1);
     insta::assert_snapshot!(talk(&output), @"
-    error[TK1111]: the cluster lock was taken away while the plan was applied
-    hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
+    error[TK1111]: the cluster lock was lost while the plan was being applied
+    hint: nothing was written; check the lock with `treekeeper lock show`, then run the same command again
     ");
     expect_before(&scene, &before);
     assert_eq!(scene.version(), before);
@@ -113,8 +113,8 @@ fn a_holder_that_was_asked_to_unlock_writes_nothing_more() {
     let (scene, [before, _]) = scene();
     let output = scene.sync_with(&[], 0, || scene.write(&scene.candidate(), "unlock"));
     insta::assert_snapshot!(talk(&output.expect(1)), @"
-    error[TK1111]: the cluster lock was taken away while the plan was applied
-    hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
+    error[TK1111]: the cluster lock was lost while the plan was being applied
+    hint: nothing was written; check the lock with `treekeeper lock show`, then run the same command again
     ");
     expect_before(&scene, &before);
     assert_eq!(scene.version(), before);
@@ -157,8 +157,8 @@ fn an_editor_who_never_stops_ends_the_sync_after_five_more_plans() {
     }
     let output = running.finish().expect(1);
     insta::assert_snapshot!(talk(&output), @"
-    error[TK1009]: others kept changing the tree: 5 plans were overtaken, the last one at /app/changed
-    hint: find out what writes there, then run the same command again
+    error[TK1009]: other clients kept changing the tree: 5 plans hit a conflict, the last one at /app/changed
+    hint: find the client that writes there, then run the same command again
     ");
     assert_eq!(scene.proxy.counted(), 6);
     assert_eq!(

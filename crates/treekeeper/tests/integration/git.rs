@@ -84,11 +84,11 @@ fn a_mirror_needs_a_fetch_before_it_resolves_names() {
     let mut mirror = Mirror::open(options(&repository)).unwrap();
     assert_eq!(
         reported(&mirror.resolve(None).unwrap_err()),
-        "couldn't resolve HEAD: nothing was fetched yet"
+        "cannot resolve HEAD: nothing has been fetched yet"
     );
     assert_eq!(
         reported(&mirror.resolve(Some("main")).unwrap_err()),
-        "couldn't resolve main: nothing was fetched yet"
+        "cannot resolve main: nothing has been fetched yet"
     );
     assert_eq!(mirror.resolve(Some(&commit)).unwrap(), revision(&commit));
 }
@@ -104,7 +104,7 @@ fn a_deleted_branch_and_an_unknown_one_are_reported_with_what_there_is() {
     repository.git(&["branch", "-D", "live"]);
     insta::assert_snapshot!(read(options), @r"
     branch live is not in the repository; there are: main
-    hint: name a branch: --branch main
+    hint: choose a branch: --branch main
     ");
 }
 
@@ -119,13 +119,13 @@ fn empty_detached_and_unborn_are_distinguished() {
     assert_eq!(read(options(&repository)), "a.zk=/a");
     repository.git(&["checkout", "--quiet", "--detach"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
-    the remote HEAD of PLACE/repository is detached, it names no branch; there are: main
-    hint: name a branch: --branch main
+    the remote HEAD of PLACE/repository is detached; there are: main
+    hint: choose a branch: --branch main
     ");
     repository.git(&["symbolic-ref", "HEAD", "refs/heads/none"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
-    the remote HEAD of PLACE/repository names a branch that doesn't exist; there are: main
-    hint: name a branch: --branch main
+    the remote HEAD of PLACE/repository points to a branch that does not exist; there are: main
+    hint: choose a branch: --branch main
     ");
     let mut named = options(&repository);
     named.branch = Some("main".to_owned());

@@ -28,11 +28,11 @@ fn a_directory_of_the_repository_is_read_and_nothing_below_it() {
     assert_eq!(in_directory("a"), "");
     insta::assert_snapshot!(in_directory("a/x"), @r"
     directory a/x is not in commit ID
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
     insta::assert_snapshot!(in_directory("f"), @r"
     f is a file in commit ID, not a directory
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
     insta::assert_snapshot!(in_directory("../a"), @"the directory in the repository \"../a\" is not a relative path without `..`");
 }
@@ -53,11 +53,11 @@ fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
     ");
     insta::assert_snapshot!(refused(format!("160000 commit {commit}\tx.zkx\0").as_bytes()), @r"
     x.zkx is a submodule, not a regular file
-    hint: rename x.zkx so that it doesn't end in .zk or .zkx
+    hint: rename x.zkx so that it does not end in .zk or .zkx
     ");
     insta::assert_snapshot!(refused(format!("040000 tree {tree}\tx.zk\0").as_bytes()), @r"
     x.zk is a directory, not a regular file
-    hint: rename x.zk so that it doesn't end in .zk or .zkx
+    hint: rename x.zk so that it does not end in .zk or .zkx
     ");
     insta::assert_snapshot!(refused([format!("100644 blob {file}\t").as_bytes(), b"\xff\x1b.zk\0"].concat().as_slice()), @r"
     the file name \xff\u{1b}.zk is not UTF-8
@@ -104,14 +104,14 @@ fn sizes_are_checked_before_anything_is_read() {
     };
     assert_eq!(limited(5, 9, 2), "a.zk=12345 b.zk=1234");
     insta::assert_snapshot!(limited(4, 9, 2), @r"
-    a.zk has 5 bytes, 4 are allowed
-    hint: split the file, or raise file_bytes in [limits] of treekeeper.toml
+    a.zk has 5 bytes; the limit is 4
+    hint: split the file, or raise file_bytes in [limits] of the machine configuration
     ");
     insta::assert_snapshot!(limited(5, 8, 2), @r"
-    the tree files have 9 bytes together, 8 are allowed
-    hint: raise repository_bytes in [limits] of treekeeper.toml
+    the tree files total 9 bytes; the limit is 8
+    hint: raise repository_bytes in [limits] of the machine configuration
     ");
-    insta::assert_snapshot!(limited(5, 9, 1), @"there are 2 tree files, 1 are allowed");
+    insta::assert_snapshot!(limited(5, 9, 1), @"there are 2 tree files; the limit is 1");
 }
 
 #[test]

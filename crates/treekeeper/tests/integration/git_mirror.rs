@@ -168,8 +168,8 @@ fn a_directory_that_is_no_mirror_of_ours_is_left_alone() {
     fs::create_dir_all(&place).unwrap();
     fs::write(place.join("thesis.txt"), "x").unwrap();
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
-    PLACE/state/mirror exists and is not a mirror made by treekeeper
-    hint: name another directory with --tree-directory, or move PLACE/state/mirror away
+    PLACE/state/mirror exists and is not a treekeeper mirror
+    hint: choose another directory with --tree-directory, or move PLACE/state/mirror elsewhere
     ");
     assert_eq!(text_of(&place.join("thesis.txt")), "x");
 }
@@ -187,7 +187,7 @@ fn the_lock_is_waited_for_and_then_reported() {
     assert!(matches!(error, GitError::MirrorBusy { .. }), "{error}");
     assert_eq!(
         without_place(&repository, &error.hint().unwrap()),
-        "see who holds it: fuser PLACE/state/mirror.lock"
+        "find the process with: fuser PLACE/state/mirror.lock"
     );
     drop(lock);
     options.fetch_max = Duration::from_secs(60);

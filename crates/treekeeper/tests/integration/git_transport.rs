@@ -92,8 +92,8 @@ fn a_failing_fetch_is_tried_four_times_and_the_old_mirror_stays() {
     options.branch = Some("main".to_owned());
     let mut mirror = Mirror::open(options.clone()).unwrap();
     insta::assert_snapshot!(reported(&mirror.fetch().unwrap_err()), @r"
-    couldn't fetch ssh://example.invalid/x in 4 attempts: down; fatal: Could not read from remote repository
-    hint: see whether git itself gets there as this user: git ls-remote ssh://example.invalid/x
+    cannot fetch ssh://example.invalid/x after 4 attempts: down; fatal: Could not read from remote repository
+    hint: check that git can reach it as this user: git ls-remote ssh://example.invalid/x
     ");
     assert_eq!(text_of(&log), "x\n".repeat(4));
     assert_eq!(mirror.resolve(Some(&commit)).unwrap(), revision(&commit));
@@ -139,8 +139,8 @@ fn a_silent_remote_is_killed_with_all_that_it_started() {
     options.retries = 0;
     options.limits.idle_max = Some(Duration::from_millis(500));
     insta::assert_snapshot!(reported(&Mirror::open(options.clone()).unwrap().fetch().unwrap_err()), @"
-    git ls-remote was stopped: its silence is over the limit of 500ms
-    hint: the remote sent nothing in that time: check that git itself reaches it as this user: git ls-remote URL
+    git ls-remote was stopped: its silence exceeded the limit of 500ms
+    hint: the remote sent nothing in that time; check that git can reach it as this user: git ls-remote URL
     ");
     let process = format!("/proc/{}/cmdline", text_of(&pid).trim());
     let killed = Instant::now();
@@ -179,8 +179,8 @@ fn a_repository_over_the_file_limit_is_refused_and_leaves_nothing() {
     options.limits.file_bytes_max = Some(100 << 10);
     let mut mirror = Mirror::open(options.clone()).unwrap();
     insta::assert_snapshot!(reported(&mirror.fetch().unwrap_err()), @r"
-    git fetch was stopped: the size of a file that it wrote is over the limit of 102400 bytes
-    hint: if the repository is to be trusted, raise repository_bytes in [limits] of treekeeper.toml
+    git fetch was stopped: the size of a file that it wrote exceeded the limit of 102400 bytes
+    hint: if you trust the repository, raise repository_bytes in [limits] of the machine configuration
     ");
     assert!(!options.mirror.exists());
     options.limits.file_bytes_max = Some(0);
@@ -271,7 +271,7 @@ fn urls_are_refused_before_anything_runs() {
     }
     insta::assert_snapshot!(
         GitOptions::new("http://me:secret@h/x", "m").unwrap_err(),
-        @r#"refused the git URL "http://***@h/x": http:// lets anyone on the way change the tree; allowed are ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH and a local path"#
+        @r#"refused the git URL "http://***@h/x": http:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#
     );
     let mut options = options(&repository);
     options.branch = Some("--upload-pack=x".to_owned());
@@ -305,7 +305,7 @@ fn passwords_are_in_no_message() {
     assert!(!format!("{options:?}").contains("s3cr"));
     let message = read(options);
     assert!(
-        message.starts_with("couldn't fetch https://***@127.0.0.1:1/x.git in 1 attempt: "),
+        message.starts_with("cannot fetch https://***@127.0.0.1:1/x.git after 1 attempt: "),
         "{message}"
     );
     assert!(!message.contains("s3cr") && !message.contains("me:"), "{message}");
@@ -347,8 +347,8 @@ fn a_missing_git_is_reported() {
     let bin = repository.place("bin");
     symlink(shell, bin.join("sh")).unwrap();
     insta::assert_snapshot!(read(options_for(&repository, &repository.url(), &[("PATH", bin.to_str().unwrap())])), @r"
-    couldn't find the git command
-    hint: install git, or put its directory into PATH
+    cannot find the git command
+    hint: install git, or add its directory to PATH
     ");
 }
 

@@ -169,8 +169,8 @@ fn what_a_format_can_not_hold_is_an_error() {
     error: there are two values for "a"
     error: there are two values for "b.c"
     error: there are two values for "B_C"
-    error: "a" is a number that JSON does not have
-    error: the value of A holds a NUL
+    error: "a" cannot be represented as a JSON number
+    error: the value of A contains a NUL byte
     "#);
 }
 

@@ -30,7 +30,7 @@ impl<M: Machine> Agent<M> {
     ) -> Result<(), Halt<M>> {
         let shown = ClusterVersion::from_value(&version).short();
         let again = if says_deploying(&turn.before.1, &version) {
-            " again: that was interrupted"
+            " again, because the last attempt was interrupted"
         } else {
             ""
         };
@@ -105,7 +105,7 @@ impl<M: Machine> Agent<M> {
             };
             let (shown, seconds) = (ClusterVersion::from_value(version).short(), pause.as_secs_f32());
             self.warn(format!(
-                "{shown} could not be deployed: {}; trying again in {seconds} s",
+                "{shown} could not be deployed: {}; retrying in {seconds} s",
                 failed.line()
             ));
             self.while_present(client, async |machine| {

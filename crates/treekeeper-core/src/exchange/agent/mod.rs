@@ -61,7 +61,7 @@ impl<M: Machine> Agent<M> {
             if once {
                 return Err(Halt::Session(error));
             }
-            self.warn(format!("{error}; trying again in {} s", pause.as_secs()));
+            self.warn(format!("{error}; retrying in {} s", pause.as_secs()));
             self.machine
                 .note(Note::Status("waiting for ZooKeeper".to_owned()));
             self.machine.wait(std::future::pending::<()>(), pause).await;

@@ -74,7 +74,7 @@ impl<M: Machine> Agent<M> {
             }
             if !std::mem::replace(&mut is_said, true) {
                 self.info(format!(
-                    "waiting for the first sync: {} names no commit yet",
+                    "waiting for the first sync: {} has no version yet",
                     printable(hosts.as_str())
                 ));
                 self.machine
@@ -110,7 +110,8 @@ impl<M: Machine> Agent<M> {
                     if !std::mem::replace(&mut is_said, true) {
                         let (node, limit) = (printable(self.node.as_str()), patience.as_secs());
                         self.info(format!(
-                            "another session holds {node}: waiting for its end, up to {limit} s"
+                            "another session holds {node}: waiting up to {limit} s for it to \
+                             expire"
                         ));
                     }
                     first(self.machine.sleep(CLAIM_PAUSE), self.machine.cancelled()).await;

@@ -226,7 +226,7 @@ impl<M: Machine> Agent<M> {
             let pending = match rollout::stage(rollout, &canaries, now_ms) {
                 Stage::Open => break,
                 Stage::Soaking(left) => {
-                    return Ok(hold("the canaries run it, and must for a while", None, left));
+                    return Ok(hold("the canaries run it, and their soak time has not passed", None, left));
                 }
                 Stage::Canaries(pending) => pending,
             };
@@ -299,7 +299,7 @@ impl<M: Machine> Agent<M> {
         }
         if let (None, Some(parallel)) = (&turn.slot, rules.max_parallel) {
             let slots = slots(client, parallel).await?;
-            let why = format!("as many hosts as may deploy it now ({slots})");
+            let why = format!("the limit of parallel deploys is reached ({slots})");
             wanted.push((&mut turn.slot, ZnodePath::fixed(SLOTS_PATH), slots, why));
         }
         for (place, directory, slots, why) in wanted {
@@ -319,7 +319,7 @@ impl<M: Machine> Agent<M> {
         while let Some((at, left)) = self.enter_alone(client, &holder, now_ms).await? {
             if watch.is_some() {
                 return Ok(hold(
-                    format!("another agent of this name deploys on {}", printable(&at)),
+                    format!("another agent with this name is deploying on {}", printable(&at)),
                     watch,
                     left,
                 ));
@@ -351,7 +351,7 @@ async fn queued<C: Client>(
     Ok(match candidate.position(client).await? {
         Position::First => None,
         Position::Behind(before, watch) => hold(
-            format!("another host is first, by {}", printable(&before)),
+            format!("waiting in the deploy queue behind {}", printable(&before)),
             [watch],
             LOOK,
         ),

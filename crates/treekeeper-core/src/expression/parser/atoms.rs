@@ -49,8 +49,8 @@ impl Parser<'_> {
         Ok(self.refused(
             start,
             Code::CALL,
-            "a call is not evaluated",
-            "only values and operators are evaluated, never calls",
+            "function calls are not supported",
+            "use only literal values and operators",
         ))
     }
 
@@ -62,11 +62,11 @@ impl Parser<'_> {
         self.advance();
         let is_word = matches!(&owner.expr, Expr::Refused(error) if error.code == Code::NAME_IN_VALUE || error.code == Code::ATTRIBUTE);
         let help = if is_word {
-            "text needs quotes: '...'"
+            "put strings in quotes: '...'"
         } else {
-            "only values and operators are evaluated"
+            "use only literal values and operators"
         };
-        Ok(self.refused(start, Code::ATTRIBUTE, "an attribute is not evaluated", help))
+        Ok(self.refused(start, Code::ATTRIBUTE, "attributes are not supported", help))
     }
 
     fn refused(&self, start: usize, code: Code, message: &str, help: &str) -> Node {
@@ -151,15 +151,15 @@ impl Parser<'_> {
             _ => {
                 self.advance();
                 let help = match name.to_ascii_lowercase().as_str() {
-                    "true" | "yes" | "on" => "write True, or quotes around text".to_owned(),
-                    "false" | "no" | "off" => "write False, or quotes around text".to_owned(),
-                    "null" | "nil" | "none" => "write None, or quotes around text".to_owned(),
-                    _ => format!("text needs quotes: '{name}'"),
+                    "true" | "yes" | "on" => "write True, or put the string in quotes".to_owned(),
+                    "false" | "no" | "off" => "write False, or put the string in quotes".to_owned(),
+                    "null" | "nil" | "none" => "write None, or put the string in quotes".to_owned(),
+                    _ => format!("put strings in quotes: '{name}'"),
                 };
                 return Ok(self.refused(
                     start,
                     Code::NAME_IN_VALUE,
-                    &format!("the name {name} has no value"),
+                    &format!("the name {name} is not defined"),
                     &help,
                 ));
             }

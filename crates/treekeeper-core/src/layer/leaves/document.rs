@@ -136,7 +136,7 @@ impl Builder<'_> {
                 return Err(fault("the alias refers to a value that contains it".to_owned()));
             }
             let fault = Fault::syntax("the alias refers to an anchor of an earlier document", at);
-            return Err(fault.with_help("an anchor ends with its document: define it again in this one"));
+            return Err(fault.with_help("anchors are local to their document: define it again in this one"));
         };
         self.aliased = self.aliased.plus(self.nodes[node].size);
         let Size { nodes, bytes } = ALIASED_MAX;
@@ -157,7 +157,7 @@ impl Builder<'_> {
     /// Begins a list, which cannot be a whole document.
     pub fn begin_list(&mut self, anchor: usize, at: Range<usize>) -> Result<(), Fault> {
         if self.open.is_empty() {
-            return Err(Fault::syntax("the file is a list, not keys", at));
+            return Err(Fault::syntax("the file contains a list, not a map of keys", at));
         }
         self.begin(false, anchor, at)
     }
@@ -208,7 +208,7 @@ impl Builder<'_> {
         if open.is_map && open.children.len().is_multiple_of(2) {
             if !matches!(node.value, Value::Scalar(_)) {
                 return Err(Fault::syntax(
-                    "a key is a text, not a map or a list",
+                    "a key must be a string, not a map or a list",
                     node.at.clone(),
                 ));
             }
@@ -217,9 +217,10 @@ impl Builder<'_> {
             if bytes > allowed {
                 return Err(Fault {
                     code: Code::CHILD_NAMES_TOO_LONG,
-                    message: format!("the keys up to here have {bytes} bytes, at most {allowed} are allowed"),
+                    message: format!("the keys up to here have {bytes} bytes; the limit is {allowed}"),
                     at: node.at.clone(),
-                    help: "a server lists all of them in one reply: nest them; the limit is configured as limits.child_names_bytes",
+                    help: "ZooKeeper lists all children in one reply, so nest the keys, or raise \
+                         limits.child_names_bytes",
                 });
             }
         }
@@ -239,7 +240,7 @@ impl Builder<'_> {
                 known.insert(nodes[key].spelling())
             };
             if !is_new {
-                let message = format!("the key {} is there already", nodes[key].spelling());
+                let message = format!("duplicate key {}", nodes[key].spelling());
                 self.reading
                     .faults
                     .push(Fault::ambiguous(message, nodes[key].at.clone()));
@@ -255,11 +256,11 @@ impl Builder<'_> {
         for map in maps {
             let Value::Map(others) = &nodes[*map].value else {
                 let fault = Fault::syntax(
-                    "the merge key << takes a map or a list of maps",
+                    "the merge key << requires a map or a list of maps",
                     nodes[key].at.clone(),
                 );
                 return Err(
-                    fault.with_help("write `<<: *name`, or put quotes around << for a key of that name")
+                    fault.with_help("write `<<: *name`, or put << in quotes to use it as a key")
                 );
             };
             entries.extend(
@@ -276,7 +277,7 @@ impl Builder<'_> {
         match &node.value {
             Value::Map(entries) => self.flatten_map(entries, "", 0, &mut leaves)?,
             _ if node.is_null() => {}
-            _ => return Err(Fault::syntax("the file is one text, not keys", node.at.clone())),
+            _ => return Err(Fault::syntax("the file contains a single value, not a map of keys", node.at.clone())),
         }
         self.reading.documents.push(leaves);
         self.nodes.clear();
@@ -324,9 +325,9 @@ impl Builder<'_> {
         if bytes > allowed {
             return Err(Fault {
                 code: Code::PATH_TOO_LONG,
-                message: format!("the path of this key has {bytes} bytes, at most {allowed} are allowed"),
+                message: format!("the path of this key has {bytes} bytes; the limit is {allowed}"),
                 at: at.clone(),
-                help: "the limit is configured as limits.path_bytes",
+                help: "the limit is set by limits.path_bytes",
             });
         }
         let node = &self.nodes[index];
@@ -349,5 +350,5 @@ impl Builder<'_> {
 }
 
 fn too_deep(at: Range<usize>) -> Fault {
-    Fault::syntax(format!("it is nested more than {DEPTH_MAX} times"), at)
+    Fault::syntax(format!("it is nested more than {DEPTH_MAX} levels deep"), at)
 }

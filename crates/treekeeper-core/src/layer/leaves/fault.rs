@@ -21,7 +21,7 @@ impl Fault {
             code: Code::BAD_LEAVES,
             message: message.into(),
             at,
-            help: "write keys with one text each, nested as you like",
+            help: "write keys with scalar values; keys may be nested",
         }
     }
 
@@ -31,7 +31,7 @@ impl Fault {
             code: Code::AMBIGUOUS_LEAF,
             message: message.into(),
             at,
-            help: "write each key once, with its value in its place",
+            help: "write each key once, directly with its value",
         }
     }
 

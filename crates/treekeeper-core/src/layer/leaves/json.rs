@@ -52,6 +52,6 @@ fn fault(text: &str, start: usize, error: &serde_json::Error) -> Fault {
         Some('}' | ']') if text[..at].trim_end().ends_with(',') => "it has a trailing comma",
         _ => message.split(" at line ").next().unwrap_or_default(),
     };
-    Fault::syntax(format!("the file is not JSON: {cause}"), at..at)
-        .with_help("JSON has no comments, trailing commas or single quotes; a .yaml file may have them")
+    Fault::syntax(format!("the file is not valid JSON: {cause}"), at..at)
+        .with_help("JSON does not allow comments, trailing commas or single quotes; a .yaml file does")
 }

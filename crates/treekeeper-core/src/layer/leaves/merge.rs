@@ -51,8 +51,9 @@ impl Later {
         match lists.find_map(|(list, _)| self.numbered.get_key_value(list)) {
             None => Ok(()),
             Some((list, (part, at))) => {
-                let fault = Fault::ambiguous(format!("this sets only a part of the list {list}"), at.clone());
-                let help = "a later list replaces the earlier one: write all of its items, from [0] on";
+                let fault = Fault::ambiguous(format!("this sets only part of the list {list}"), at.clone());
+                let help = "a later list replaces the earlier one: write all of its items, starting at \
+                     [0]";
                 Err((*part, fault.with_help(help)))
             }
         }

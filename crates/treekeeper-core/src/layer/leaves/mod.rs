@@ -95,9 +95,9 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
     if let Some(at) = memchr::memchr(0, &file.bytes) {
         return Err(Fault {
             code: Code::NUL_BYTE,
-            message: "the file has a NUL byte".to_owned(),
+            message: "the file contains a NUL byte".to_owned(),
             at: at..at + 1,
-            help: "save the file as UTF-8 text; for binary files there is layout `files`",
+            help: "save the file as UTF-8 text, or use layout `files` for binary files",
         });
     }
     let text = || {
@@ -113,8 +113,9 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
         Some("json") => json::read(text()?, mount.separator, limits),
         Some("properties") => properties::read(&file.bytes, mount.separator),
         _ => Err(
-            Fault::syntax("the name of the file doesn't say how its keys are written", 0..0).with_help(
-                "layout `leaves` takes .yaml, .yml, .json and .properties; for other files there is `files`",
+            Fault::syntax("cannot tell the file's format from its extension", 0..0).with_help(
+                "layout `leaves` reads .yaml, .yml, .json and .properties; use layout `files` \
+                 for other files",
             ),
         ),
     }
@@ -123,7 +124,7 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
 /// Returns the merged leaves of the documents that apply to the mount.
 fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Result<Vec<Leaf>, Vec<Fault>> {
     if documents.iter().all(Vec::is_empty) {
-        return Err(vec![Fault::syntax("there is no key in the file", 0..0)]);
+        return Err(vec![Fault::syntax("the file has no keys", 0..0)]);
     }
     let (mut active, mut faults) = (Vec::new(), Vec::new());
     for document in documents {
@@ -138,7 +139,7 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
     }
     let leaves = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
     if leaves.is_empty() {
-        let fault = Fault::syntax("no key of the file applies to the mount's profiles", 0..0);
+        let fault = Fault::syntax("no key in the file applies to the mount's profiles", 0..0);
         return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);
     }
     let faults: Vec<Fault> = leaves.iter().filter_map(|leaf| unfit(leaf, limits)).collect();
@@ -153,7 +154,7 @@ fn repeated(document: &[Leaf]) -> Vec<Fault> {
     let mut known = HashSet::with_capacity(document.len());
     let again = document.iter().filter(|leaf| !known.insert(&leaf.path));
     again
-        .map(|leaf| Fault::ambiguous(format!("{} is there already", leaf.path), leaf.at.clone()))
+        .map(|leaf| Fault::ambiguous(format!("{} is already defined", leaf.path), leaf.at.clone()))
         .collect()
 }
 
@@ -163,29 +164,29 @@ fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
         return Some(Fault {
             code: Code::BAD_FILE_NAME,
             message: match name {
-                "" => "a part of the key is empty, and a znode needs a name".to_owned(),
-                name => format!("no znode can have the name {name}"),
+                "" => "the key has an empty segment, and a znode name cannot be empty".to_owned(),
+                name => format!("{name} is not a valid znode name"),
             },
             at: leaf.at.clone(),
-            help: "names are not empty, and have no control characters",
+            help: "a name must not be empty or contain control characters",
         });
     }
     let (bytes, allowed) = (leaf.text.len(), limits.node_data_bytes);
     (bytes > allowed).then(|| Fault {
         code: Code::DATA_TOO_LONG,
         message: format!(
-            "the text of {} has {bytes} bytes, and a znode at most {allowed}",
+            "the value of {} has {bytes} bytes; the limit for a znode is {allowed}",
             leaf.path
         ),
         at: leaf.at.clone(),
-        help: "the limit is configured as limits.node_data_bytes",
+        help: "the limit is set by limits.node_data_bytes",
     })
 }
 
 /// Returns the fault of a key with a slash, which would become several znodes and be read back as another key.
 fn slash_in_key(key: &str, at: Range<usize>) -> Fault {
-    Fault::ambiguous(format!("the key {key} holds /, which separates keys"), at)
-        .with_help("the name of a znode cannot contain a slash: rename the key")
+    Fault::ambiguous(format!("the key {key} contains /, which is the key separator"), at)
+        .with_help("a znode name cannot contain a slash: rename the key")
 }
 
 /// Returns whether a key has a slash between brackets, where Spring takes every character literally.

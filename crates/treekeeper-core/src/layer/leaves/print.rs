@@ -23,7 +23,7 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
         printed.left_out.push(LeftOut {
             path: tree.path(start),
             below: 0,
-            reason: "it has data of its own, and the file only holds what is below it".to_owned(),
+            reason: "it has data of its own, and the file can hold only its descendants".to_owned(),
         });
     }
     let children = |id: NodeId, depth: usize| tree.children(id).rev().map(move |child| (child, depth));
@@ -66,17 +66,17 @@ fn reason(tree: &LiveTree, (start, id): (NodeId, NodeId), limits: &LayerLimits) 
     let key = path.as_str()[tree.path(start).as_str().len()..].trim_start_matches('/');
     let (bytes, allowed) = (node.data.len(), limits.node_data_bytes);
     if node.is_unread() {
-        Some("it may not be read".to_owned())
+        Some("its ACL does not allow reading it".to_owned())
     } else if let Err(error) = check_name(tree.name(id)) {
         Some(error.to_string())
     } else if activation(key, &String::from_utf8_lossy(&node.data)).is_some() {
-        Some("as a key it would select the profiles for which the file applies".to_owned())
+        Some("as a key, it would select the profiles that the file applies to".to_owned())
     } else if bytes > allowed {
         Some(format!(
             "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"
         ))
     } else if std::str::from_utf8(&node.data).is_err() {
-        Some("its data are not UTF-8".to_owned())
+        Some("its data is not UTF-8".to_owned())
     } else {
         None
     }

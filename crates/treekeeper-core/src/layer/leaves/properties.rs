@@ -40,7 +40,8 @@ pub(super) fn read(bytes: &[u8], separator: Separator) -> Result<Reading, Fault>
         let is_inside = |at: &Range<usize>| leaves.iter().any(|leaf| leaf.at.start > at.start);
         if let Some(at) = document.doubtful.filter(|at| is_conditional && is_inside(at)) {
             let message =
-                "Spring takes this line for a comment, so the profile would apply to both sides of it";
+                "Spring treats this line as a comment, so the profile would apply to both sides \
+                 of it";
             let help = "start the separator in the first column, with no comment directly above or below it";
             reading.faults.push(Fault::ambiguous(message, at).with_help(help));
         }
@@ -60,16 +61,16 @@ fn check_format(bytes: &[u8], documents: &[Document]) -> Result<(), Fault> {
         if is_json || is_markup.contains(&true) {
             let format = if is_json { "JSON" } else { "XML or HTML" };
             let fault = Fault::syntax(format!("the file is {format}, not properties"), at.clone());
-            return Err(fault.with_help("write key=value lines, or name the file after its format"));
+            return Err(fault.with_help("write key=value lines, or give the file the extension of its format"));
         }
     }
     match entries.find(|(_, text)| is_conflict_marker(text)) {
         None => Ok(()),
         Some((at, _)) => Err(Fault {
             code: Code::CONFLICT_MARKER,
-            message: "a merge conflict was committed unresolved".to_owned(),
+            message: "the file contains an unresolved merge conflict".to_owned(),
             at: at.clone(),
-            help: "keep what is right of both sides, and remove the lines of <<<<<<<, ======= and >>>>>>>",
+            help: "resolve the conflict, and remove the <<<<<<<, ======= and >>>>>>> lines",
         }),
     }
 }

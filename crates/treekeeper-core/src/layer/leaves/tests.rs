@@ -138,44 +138,44 @@ fn what_has_no_single_meaning_is_refused_with_its_place() {
         reported("a.yaml", "[".repeat(10_000), SLASH),
         reported("a.yaml", format!("a: {}", "[".repeat(10_000)), SLASH),
     ].join("\n"), @r"
-    TK1308 3:1 the key a is there already
-    TK1310 1:4 a tag changes what a value means
-    TK1308 1:1 the key a/b holds /, which separates keys
-    TK1307 1:3 a key is a text, not a map or a list
-    TK1307 1:1 the file is a list, not keys
-    TK1307 1:1 the file is one text, not keys
-    TK1307 1:1 there is no key in the file
+    TK1308 3:1 duplicate key a
+    TK1310 1:4 YAML tags are not supported
+    TK1308 1:1 the key a/b contains /, which is the key separator
+    TK1307 1:3 a key must be a string, not a map or a list
+    TK1307 1:1 the file contains a list, not a map of keys
+    TK1307 1:1 the file contains a single value, not a map of keys
+    TK1307 1:1 the file has no keys
     TK1307 2:1 while parsing a flow sequence, expected ',' or ']'
     TK1307 2:4 mapping values are not allowed in this context
     TK1307 1:1 a key is empty
     TK1306 1:1 no znode can have the name ..
-    TK1308 2:1 a[0] is there already
+    TK1308 2:1 a[0] is already defined
     TK1307 1:5 a key is empty
-    TK0112 2:1 the file has a NUL byte
-    TK1307 3:1 the file is one text, not keys
-    TK1308 2:5 a.b is there already
-    TK1308 1:8 the key [/api] holds /, which separates keys
-    TK1308 1:1 the key cors[/api] holds /, which separates keys
-    TK1308 2:1 a/b is there already
-    TK1306 1:1 a part of the key is empty, and a znode needs a name
+    TK0112 2:1 the file contains a NUL byte
+    TK1307 3:1 the file contains a single value, not a map of keys
+    TK1308 2:5 a.b is already defined
+    TK1308 1:8 the key [/api] contains /, which is the key separator
+    TK1308 1:1 the key cors[/api] contains /, which is the key separator
+    TK1308 2:1 a/b is already defined
+    TK1306 1:1 the key has an empty segment, and a znode name cannot be empty
     TK1307 1:1 \u is not followed by four hexadecimal digits
     TK1307 2:1 a \u escape is half of a surrogate pair
-    TK0112 1:2 the file has a NUL byte
-    TK0117 1:1 a merge conflict was committed unresolved
+    TK0112 1:2 the file contains a NUL byte
+    TK0117 1:1 the file contains an unresolved merge conflict
     TK1307 1:1 the file is XML or HTML, not properties
     TK1307 1:1 the file is JSON, not properties
-    TK1307 2:14 the file is not JSON: it has a comment
-    TK1307 1:9 the file is not JSON: it has a trailing comma
-    TK1307 1:2 the file is not JSON: key must be a string
-    TK1307 1:10 the file is not JSON: expected ident
-    TK1307 1:14 the file is not JSON: unexpected end of hex escape
-    TK1307 2:1 the file is not JSON: trailing characters
-    TK1308 1:10 the key a is there already
-    TK1307 1:1 the file is not JSON: expected value
-    TK1307 1:261 it is nested more than 256 times
+    TK1307 2:14 the file is not valid JSON: it has a comment
+    TK1307 1:9 the file is not valid JSON: it has a trailing comma
+    TK1307 1:2 the file is not valid JSON: key must be a string
+    TK1307 1:10 the file is not valid JSON: expected ident
+    TK1307 1:14 the file is not valid JSON: unexpected end of hex escape
+    TK1307 2:1 the file is not valid JSON: trailing characters
+    TK1308 1:10 duplicate key a
+    TK1307 1:1 the file is not valid JSON: expected value
+    TK1307 1:261 it is nested more than 256 levels deep
     TK1307 2:1 the line has no key
     TK1307 3:1 \u is not followed by four hexadecimal digits
-    TK1307 1:1 the name of the file doesn't say how its keys are written
+    TK1307 1:1 cannot tell the file's format from its extension
     TK1307 1:256 recursion limit exceeded
     TK1307 1:259 recursion limit exceeded
     ");
@@ -244,9 +244,9 @@ fn znodes_that_no_key_can_be_are_named() {
         .iter()
         .map(|one| format!("{} {}: {}\n", one.path, one.below, one.reason));
     insta::assert_snapshot!(said.collect::<String>() + &printed.text, @r#"
-    /a/below 0: its data are not UTF-8
-    /b/bytes 0: its data are not UTF-8
-    /spring/profiles 0: as a key it would select the profiles for which the file applies
+    /a/below 0: its data is not UTF-8
+    /b/bytes 0: its data is not UTF-8
+    /spring/profiles 0: as a key, it would select the profiles that the file applies to
     a:
       "": 1
       x: 2

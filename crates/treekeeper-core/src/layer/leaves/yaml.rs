@@ -49,9 +49,9 @@ fn take(builder: &mut Builder<'_>, event: Event<'_>, at: Range<usize>, file: &st
         Event::Scalar(.., Some(_)) | Event::SequenceStart(_, Some(_)) | Event::MappingStart(_, Some(_)) => {
             Err(Fault {
                 code: Code::ANCHOR_OR_TAG,
-                message: "a tag changes what a value means".to_owned(),
+                message: "YAML tags are not supported".to_owned(),
                 at,
-                help: "remove the tag; put quotes around a value that begins with !",
+                help: "remove the tag, or put a value that begins with ! in quotes",
             })
         }
         Event::Scalar(text, ScalarStyle::Plain, anchor, None) => {

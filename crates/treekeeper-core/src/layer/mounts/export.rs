@@ -40,7 +40,7 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
             _ => name_reason(tree.name(id)).or_else(|| data_reason(&node.data, limits)),
         };
         let reason = if node.is_unread() {
-            Some("it may not be read".to_owned())
+            Some("its ACL does not allow reading it".to_owned())
         } else {
             reason
         };
@@ -96,13 +96,13 @@ fn name_reason(name: &str) -> Option<String> {
     let plain = name.split(':').next().unwrap_or_default();
     let plain = plain.trim_end_matches([' ', '.']).to_ascii_lowercase();
     let reason = if [".git", "git~1"].contains(&plain.as_str()) {
-        "git keeps no file of this name"
+        "git cannot store a file with this name"
     } else if FILES_OF_GIT.contains(&name) {
-        "git itself would read a file of this name"
+        "a file with this name has a special meaning to git"
     } else if name == NODE_DATA_FILE {
-        "a file of this name holds the data of its directory"
+        "this file name is reserved for the data of its directory"
     } else if name.len() > NAME_BYTES_MAX {
-        "the name of a file has at most 255 bytes"
+        "a file name is limited to 255 bytes"
     } else {
         return check_name(name).err().map(|error| error.to_string());
     };
@@ -116,5 +116,5 @@ fn data_reason(data: &[u8], limits: &LayerLimits) -> Option<String> {
             "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"
         ));
     }
-    is_lfs_pointer(data).then(|| "it holds a pointer of Git LFS, which a mount refuses".to_owned())
+    is_lfs_pointer(data).then(|| "it contains a Git LFS pointer, which mounts reject".to_owned())
 }

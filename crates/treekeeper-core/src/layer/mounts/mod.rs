@@ -67,7 +67,7 @@ impl Declared {
             span: 0..text.len(),
             beside: ".".to_owned(),
             source: Arc::new(SourceFile {
-                name: "[[mount]] of the configuration".to_owned(),
+                name: "[[mount]] in the machine configuration".to_owned(),
                 bytes: text.into_bytes(),
             }),
         }

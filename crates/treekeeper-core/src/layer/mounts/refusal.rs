@@ -36,9 +36,9 @@ pub(super) fn declaration(declared: &Declared) -> Option<Diagnostic> {
     if mount.leads_outside() {
         return Some(diagnostic(
             Code::MOUNT_OUTSIDE,
-            format!("{} is outside of the directory of the tree files", mount.from),
-            (declared, "from", "leads out"),
-            "name a directory or a file beside the tree files, or below".to_owned(),
+            format!("{} is outside the directory of the tree files", mount.from),
+            (declared, "from", "outside the directory"),
+            "use a path in or below the directory of the tree files".to_owned(),
         ));
     }
     if mount.at.is_reserved() {
@@ -46,17 +46,19 @@ pub(super) fn declaration(declared: &Declared) -> Option<Diagnostic> {
         let names = RESERVED_ROOTS.map(|name| format!("/{name}")).join(", ");
         return Some(diagnostic(
             Code::RESERVED_NODE,
-            format!("the top-level node /{top} is reserved"),
-            (declared, "at", "nothing may be mounted there"),
-            format!("reserved are {names}: choose another name"),
+            format!("the top-level znode /{top} is reserved"),
+            (declared, "at", "cannot be mounted"),
+            format!("choose another name; the reserved names are {names}"),
         ));
     }
     let root = mount.run_time_root().filter(|_| !mount.i_know)?;
     Some(diagnostic(
         Code::RUN_TIME_ROOT,
-        format!("{root} holds what a running system needs, and a sync would overwrite or delete it"),
+        format!("{root} is the runtime state of a running system, and a sync would overwrite or \
+             delete it"),
         (declared, "at", "mounted here"),
-        "mount configuration only, such as Solr's /configs; if this is meant, add `i_know = true`".to_owned(),
+        "mount only configuration, such as Solr's /configs; if this is intended, add `i_know = \
+         true`".to_owned(),
     ))
 }
 
@@ -65,12 +67,13 @@ pub(super) fn empty(declared: &Declared, are_ignored: bool) -> Diagnostic {
     let from = &declared.mount.from;
     let (message, help) = match are_ignored {
         true => (
-            format!("every file of {from} is ignored"),
+            format!("every file in {from} is ignored"),
             "a mount without files would delete the znode: correct `ignore`, or remove the mount",
         ),
         false => (
-            format!("there is no file {from}, and no directory with files"),
-            "`from` is relative to the directory of this file; git keeps no empty directories",
+            format!("{from} does not exist, or is an empty directory"),
+            "`from` is relative to the directory of this file, and git does not store empty \
+             directories",
         ),
     };
     diagnostic(
@@ -86,11 +89,11 @@ pub(super) fn directory_of_leaves(declared: &Declared) -> Diagnostic {
     diagnostic(
         Code::BAD_LEAVES,
         format!(
-            "{} is a directory, and layout `leaves` reads the keys of one file",
+            "{} is a directory, but layout `leaves` reads a single file",
             declared.mount.from
         ),
         (declared, "from", "mounted here"),
-        "name the file, with a [[mount]] for each; or take layout `files`".to_owned(),
+        "add a [[mount]] for each file, or use layout `files`".to_owned(),
     )
 }
 
@@ -101,7 +104,7 @@ pub(super) fn not_a_file(declared: &Declared, name: &str, kind: Kind) -> Diagnos
         Kind::Symlink => (
             Code::NOT_MOUNTABLE,
             "a symbolic link",
-            "commit the file itself in place of the link, or add it to `ignore`",
+            "replace the link with the file itself, or add it to `ignore`",
         ),
         Kind::Submodule => (
             Code::SUBMODULE,
@@ -123,9 +126,10 @@ pub(super) fn bad_name(declared: &Declared, name: &str) -> Diagnostic {
     let path = path(declared, name);
     diagnostic(
         Code::BAD_FILE_NAME,
-        format!("no znode can have the name of the file {path}"),
+        format!("the name of the file {path} is not a valid znode name"),
         (declared, "from", "mounted here"),
-        "rename the file with git mv, or add it to `ignore`; names are UTF-8 without control characters"
+        "rename the file with git mv, or add it to `ignore`; names must be UTF-8 without \
+         control characters"
             .to_owned(),
     )
 }
@@ -135,9 +139,10 @@ pub(super) fn too_large(declared: &Declared, name: &str, (bytes, allowed): (u64,
     let path = path(declared, name);
     diagnostic(
         Code::DATA_TOO_LONG,
-        format!("{path} has {bytes} bytes, and a znode at most {allowed}"),
+        format!("{path} has {bytes} bytes; the limit for a znode is {allowed}"),
         (declared, "from", "mounted here"),
-        "add the file to `ignore`, or raise limits.node_data_bytes and jute.maxbuffer of every server and client"
+        "add the file to `ignore`, or raise limits.node_data_bytes, and jute.maxbuffer on every \
+         server and client"
             .to_owned(),
     )
 }
@@ -147,9 +152,9 @@ pub(super) fn lfs_pointer(declared: &Declared, name: &str) -> Diagnostic {
     let path = path(declared, name);
     diagnostic(
         Code::LFS_POINTER,
-        format!("{path} is a pointer of Git LFS, not the file itself"),
+        format!("{path} is a Git LFS pointer, not the file itself"),
         (declared, "from", "mounted here"),
-        "commit the file itself: take its pattern out of .gitattributes, and add it again".to_owned(),
+        "commit the file itself: remove its pattern from .gitattributes, and add it again".to_owned(),
     )
 }
 
@@ -162,7 +167,8 @@ pub(super) fn twice(declared: &Declared, at: &ZnodePath, first: Option<&Declared
             None => format!("a tree file and a mount define {at}"),
         },
         (declared, "at", "mounted here"),
-        "a znode is defined once: mount at another znode, or leave this one out of the other place"
+        "a znode can be defined only once: mount at another znode, or remove one of the \
+         definitions"
             .to_owned(),
     );
     Diagnostic {
@@ -179,6 +185,6 @@ pub(super) fn limit(
     (actual, allowed): (usize, usize),
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(at.as_str(), actual);
-    let message = format!("{message}, at most {allowed} are allowed");
+    let message = format!("{message}; the limit is {allowed}");
     diagnostic(code, message, (declared, "from", "mounted here"), help)
 }

@@ -54,8 +54,8 @@ pub(super) fn warning(declared: &Declared, files: &[MountedFile]) -> Option<Diag
     Some(Diagnostic {
         code: Code::STRAY_FILE,
         message: match strays.len() {
-            1 => format!("{first} belongs to git or a desktop, and becomes a znode"),
-            all => format!("{all} files of git or a desktop become znodes, such as {first}"),
+            1 => format!("{first} is a git or desktop metadata file, and would become a znode"),
+            all => format!("{all} git or desktop metadata files would become znodes, such as {first}"),
         },
         primary: declared.label("from", "mounted here"),
         secondary: None,

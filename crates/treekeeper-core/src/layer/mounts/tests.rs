@@ -144,16 +144,16 @@ fn files_that_can_be_no_znodes_are_named() {
     let pointer = "s/big=version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 9\n";
     assert_eq!(
         reported("", &["/a s"], &[pointer, "s/good=1"]),
-        "TK0116 s/big is a pointer of Git LFS, not the file itself"
+        "TK0116 s/big is a Git LFS pointer, not the file itself"
     );
     let large = format!("s/large={}", "x".repeat(1_040_001));
     insta::assert_snapshot!(reported("", &["/a s"], &[&large, "s/x\u{1}=1"]).replace('\u{1}', "^A"), @"
-    TK0406 s/large has 1040001 bytes, and a znode at most 1040000
+    TK0406 s/large has 1040001 bytes; the limit for a znode is 1040000
     TK1306 no znode can have the name of the file s/x^A
     ");
-    insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 there is no file none, and no directory with files");
+    insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 none does not exist, or is an empty directory");
     let deep = format!("s/{}x=1", "d/".repeat(300));
-    insta::assert_snapshot!(reported("", &["/a s"], &[&deep]).split('/').next_back().unwrap(), @"d is 257 levels deep, at most 256 are allowed");
+    insta::assert_snapshot!(reported("", &["/a s"], &[&deep]).split('/').next_back().unwrap(), @"d is 257 levels deep; the limit is 256");
 }
 
 #[test]
@@ -175,28 +175,28 @@ fn declarations_are_judged_before_any_file_is_listed() {
     assert_eq!(judged("/configs/shop", "x", ""), "");
     assert_eq!(judged("/brokers", "x", r#","i_know":true"#), "");
     insta::assert_snapshot!(judged("/configs", "../x", ""), @r#"
-    error[TK1301]: ../x is outside of the directory of the tree files
+    error[TK1301]: ../x is outside the directory of the tree files
      --> treekeeper.toml:4:1
       |
     4 | from = "../x"
       | ^^^^^^^^^^^^^ leads out
-      = help: name a directory or a file beside the tree files, or below
+      = help: use a path in or below the directory of the tree files
     "#);
     insta::assert_snapshot!(judged("/hosts/web", "x", ""), @r#"
-    error[TK0301]: the top-level node /hosts is reserved
+    error[TK0301]: the top-level znode /hosts is reserved
      --> treekeeper.toml:3:3
       |
     3 |   at = "/hosts/web"
-      |   ^^^^^^^^^^^^^^^^^ nothing may be mounted there
-      = help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+      |   ^^^^^^^^^^^^^^^^^ cannot be mounted
+      = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
     "#);
     insta::assert_snapshot!(judged("/clickhouse", "x", ""), @r#"
-    error[TK1303]: /clickhouse/tables holds what a running system needs, and a sync would overwrite or delete it
+    error[TK1303]: /clickhouse/tables is the runtime state of a running system, and a sync would overwrite or delete it
      --> treekeeper.toml:3:3
       |
     3 |   at = "/clickhouse"
       |   ^^^^^^^^^^^^^^^^^^ mounted here
-      = help: mount configuration only, such as Solr's /configs; if this is meant, add `i_know = true`
+      = help: mount only configuration, such as Solr's /configs; if this is intended, add `i_know = true`
     "#);
 }
 
@@ -288,11 +288,11 @@ fn znodes_that_no_file_can_be_are_named() {
         .iter()
         .map(|one| format!("{} {}: {}\n", one.path, one.below, one.reason));
     insta::assert_snapshot!(said.collect::<String>(), @"
-    /a/.GIT 0: git keeps no file of this name
-    /a/.gitignore 0: git itself would read a file of this name
-    /a/.znode-data 0: a file of this name holds the data of its directory
-    /a/b/.git.  1: git keeps no file of this name
-    /a/git~1 0: git keeps no file of this name
+    /a/.GIT 0: git cannot store a file with this name
+    /a/.gitignore 0: a file with this name has a special meaning to git
+    /a/.znode-data 0: this file name is reserved for the data of its directory
+    /a/b/.git.  1: git cannot store a file with this name
+    /a/git~1 0: git cannot store a file with this name
     ");
     let files: Vec<&str> = exported.files.iter().map(|(path, _)| path.as_str()).collect();
     assert_eq!(files, ["b", "good"]);

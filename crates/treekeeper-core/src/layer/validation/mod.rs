@@ -133,7 +133,8 @@ impl Checks {
             primary: rule.declared.clone(),
             secondary: None,
             help: Some(
-                "`paths` are paths of znodes, not of files; * stays within one name, ** spans several"
+                "`paths` are znode paths, not file paths; * matches within one name, and ** \
+                 matches several levels"
                     .to_owned(),
             ),
         };

@@ -34,7 +34,8 @@ impl Sources<'_> {
                 code: finding.code,
                 primary: label.unwrap_or_else(|| in_data(&finding, finding.path.as_str().to_owned())),
                 help: finding.rule.is_none().then(|| {
-                    "a [[validate]] rule in treekeeper.toml makes this an error, or names another format"
+                    "add a [[validate]] rule to the repository file to make this an error, or \
+                     to set another format"
                         .to_owned()
                 }),
                 secondary: finding.rule.map(|rule| Label {
@@ -114,7 +115,7 @@ impl Sources<'_> {
         Label {
             source,
             span: start..word.min(hidden),
-            text: format!("in line {} of this value", finding.line()),
+            text: format!("on line {} of this value", finding.line()),
         }
     }
 }

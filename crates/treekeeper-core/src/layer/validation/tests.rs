@@ -196,9 +196,9 @@ fn references_stay_inside_the_repository() {
     m/x:1:1: /m/x does not match its schema: the value is not of type "integer"
     m/x:1:1: /m/x does not match its schema: the value is not of type "integer"
     m/x:1:1: /m/x does not match its schema: the value is not of type "null"
-    s/root.json:2:2: https://example.invalid/s.json is outside of the repository
-    s/root.json:1:3: file:///shared/port.yaml is outside of the repository
-    s/root.json:1:3: the target of $ref is outside of the repository
+    s/root.json:2:2: https://example.invalid/s.json is outside the repository
+    s/root.json:1:3: file:///shared/port.yaml is outside the repository
+    s/root.json:1:3: the target of $ref is outside the repository
     s/root.json:1:3: the schema s/missing.json is missing
     s/broken.json:2:1: the schema s/broken.json is not valid JSON: key must be a string
     s/root.json:1:1: s/root.json is not a valid JSON Schema: Pointer '/nowhere' does not exist

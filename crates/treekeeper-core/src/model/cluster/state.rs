@@ -308,13 +308,13 @@ impl StateReading {
         }
         if data.len() > OWN_NODE_BYTES_MAX {
             return StateReading::Unreadable(format!(
-                "it has {} bytes, more than {OWN_NODE_BYTES_MAX}",
+                "it has {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
                 data.len()
             ));
         }
         let other = |schema: u32| {
             StateReading::Unreadable(format!(
-                "its schema is {schema}, this release reads {STATE_SCHEMA}"
+                "its schema is {schema}, but this release reads {STATE_SCHEMA}"
             ))
         };
         match serde_json::from_slice::<ClusterState>(data) {

@@ -231,7 +231,7 @@ fn every_blocker_is_reported_at_once() {
     };
     insta::assert_snapshot!(world.sync(), @"
     read fetch relate fetch relate files read
-    refused: host web has not converged (older -> OLD); this tree was deployed from another repository (root commit OLD, this one has ROOT); earlier syncs of this tree took the kazoo lock, this one would take the zktools lock; the cluster is pinned at OLD by jim@host since then
+    refused: host web has not converged (older -> OLD); this tree was deployed from another repository (root commit OLD, this one has ROOT); earlier syncs of this tree took the kazoo lock, but this one would take the zktools lock; the cluster is pinned at OLD by jim@host since then
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
 }
@@ -390,7 +390,7 @@ fn batches_ask_the_acls_first() {
     insta::assert_snapshot!(world().sync_with(small), @"
     read fetch relate files read lock read observe files access release
     failed: ZooKeeper denies creating in /a; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     insta::assert_snapshot!(World { denied: Vec::new(), ..world() }.sync_with(small), @"
     read fetch relate files read lock read observe files access commit back
@@ -410,8 +410,8 @@ fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_eve
     ");
     insta::assert_snapshot!(inside(gone).sync(), @"
     read fetch relate files read lock read prepare read prepare read prepare read prepare read prepare read release
-    failed: others kept changing the tree: 5 plans were overtaken, the last one at /treekeeper
-    hint: find out what writes there, then run the same command again
+    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /treekeeper
+    hint: find the client that writes there, then run the same command again
     ");
 }
 

@@ -73,8 +73,8 @@ fn five_more_plans_are_made_and_the_place_is_reported() {
     let conflicts = (0..6).map(|_| rejected(0, 3, OpFault::NoNode));
     insta::assert_snapshot!(World::new().answers(conflicts).sync(), @"
     read fetch relate files read lock read observe files commit read observe commit read observe commit read observe commit read observe commit read observe commit release
-    failed: others kept changing the tree: 5 plans were overtaken, the last one at /a
-    hint: find out what writes there, then run the same command again
+    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /a
+    hint: find the client that writes there, then run the same command again
     ");
 }
 
@@ -109,8 +109,8 @@ fn a_candidate_that_is_gone_ends_it_without_a_release() {
         insta::allow_duplicates! {
             insta::assert_snapshot!(World::new().answers([rejected(0, 0, cause)]).sync(), @"
             read fetch relate files read lock read observe files commit
-            failed: the cluster lock was taken away while the plan was applied
-            hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
+            failed: the cluster lock was lost while the plan was being applied
+            hint: nothing was written; check the lock with `treekeeper lock show`, then run the same command again
             ");
         }
     }
@@ -140,12 +140,12 @@ fn a_denied_change_is_listed_with_the_others() {
     insta::assert_snapshot!(world.answers([rejected(0, 3, OpFault::NoAuth)]).sync(), @"
     read fetch relate files read lock read observe files commit access release
     failed: ZooKeeper denies setting /a; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     insta::assert_snapshot!(World::new().answers([rejected(0, 1, OpFault::NoAuth)]).sync(), @"
     read fetch relate files read lock read observe files commit release
     failed: ZooKeeper denies writing /hosts; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -166,8 +166,8 @@ fn a_lost_request_is_planned_again() {
     let world = World::new().answers((0..6).flat_map(|_| [lost(), barrier_answered(true, before())]));
     insta::assert_snapshot!(world.sync(), @"
     read fetch relate files read lock read observe files commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier release
-    failed: the plan was sent 6 times, and the connection broke again
-    hint: find out what breaks connections to ZooKeeper, then run the same command again
+    failed: the plan was sent 6 times, and the connection was lost each time
+    hint: find out why connections to ZooKeeper are dropping, then run the same command again
     ");
 }
 
@@ -175,15 +175,15 @@ fn a_lost_request_is_planned_again() {
 fn a_lost_request_without_the_lock_wrote_nothing() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, before())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
-    failed: the cluster lock was taken away while the plan was applied
-    hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
+    failed: the cluster lock was lost while the plan was being applied
+    hint: nothing was written; check the lock with `treekeeper lock show`, then run the same command again
     ");
     // Another syncer's sync is not ours.
     let theirs = cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, theirs)]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
-    failed: the cluster lock was taken away while the plan was applied
-    hint: nothing was written; see who holds it (`treekeeper lock show`), then run the same command again
+    failed: the cluster lock was lost while the plan was being applied
+    hint: nothing was written; check the lock with `treekeeper lock show`, then run the same command again
     ");
 }
 
@@ -195,8 +195,8 @@ fn lost_batches_are_counted_by_the_state() {
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, half())])), @"
     read fetch relate files read lock read observe files access commit barrier
-    failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
+    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, whole())])), @"
     read fetch relate files read lock read observe files access commit barrier back
@@ -210,7 +210,7 @@ fn an_all_stop_is_met_after_a_lost_reply() {
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, stopped)])), @"
     read fetch relate files read lock read observe files access commit barrier release
     refused: the cluster is stopped, by a host or by hand
-    warning: 1 of 2 batches are in the tree, which is marked as incomplete
+    warning: 1 of 2 batches were applied, which is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -224,26 +224,26 @@ fn batches_that_landed_are_reported_however_it_ends() {
     let after_one = |operation, cause| two_batches(world().answers([rejected(2, operation, cause)]));
     insta::assert_snapshot!(after_one(0, OpFault::NoNode), @"
     read fetch relate files read lock read observe files access commit
-    failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
+    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(after_one(3, OpFault::Other("odd".to_owned())), @"
     read fetch relate files read lock read observe files access commit release
-    failed: the server refused to write /a: odd; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: `treekeeper doctor` checks the server; the next sync repairs it: `treekeeper sync`
+    failed: the server refused to write /a: odd; 1 of 2 batches were applied, which is marked as incomplete
+    hint: `treekeeper doctor` checks the server; run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(after_one(3, OpFault::NoAuth), @"
     read fetch relate files read lock read observe files access commit release
-    failed: ZooKeeper denies writing /a; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth]); the next sync repairs it: `treekeeper sync`
+    failed: ZooKeeper denies writing /a; 1 of 2 batches were applied, which is marked as incomplete
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]; run `treekeeper sync` to repair it
     ");
     // Refused in the second transaction, and then at the first of each new plan.
     let answers = std::iter::once(rejected(2, 3, OpFault::BadVersion))
         .chain((0..5).map(|_| rejected(0, 1, OpFault::BadVersion)));
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe access commit read observe access commit read observe access commit read observe access commit read observe access commit release
-    failed: others kept changing the tree: 5 plans were overtaken, the last one at /hosts; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: find out what writes there, then run the same command again; the next sync repairs it: `treekeeper sync`
+    failed: other clients kept changing the tree: 5 plans hit a conflict, the last one at /hosts; 1 of 2 batches were applied, which is marked as incomplete
+    hint: find the client that writes there, then run the same command again; run `treekeeper sync` to repair it
     ");
     // The lock is lost while the rest is one transaction.
     let answers = [
@@ -252,8 +252,8 @@ fn batches_that_landed_are_reported_however_it_ends() {
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe access commit
-    failed: the cluster lock was taken away while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; the next sync repairs it: `treekeeper sync`
+    failed: the cluster lock was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
+    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     // The session is lost while the rest is planned.
     let observed = ("observe", Answer::Observed(Box::new(World::new().live)));
@@ -264,8 +264,8 @@ fn batches_that_landed_are_reported_however_it_ends() {
     ];
     insta::assert_snapshot!(two_batches(world().answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe
-    failed: the session was lost; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: the next sync repairs it: `treekeeper sync`
+    failed: the session was lost; 1 of 2 batches were applied, which is marked as incomplete
+    hint: run `treekeeper sync` to repair it
     ");
 }
 
@@ -284,8 +284,8 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
     ");
     insta::assert_snapshot!(run(cluster("{\"version\":\"by hand\"}", applying(SYNC, 1, 2))), @"
     read fetch relate files read lock read observe files access commit read release
-    failed: the version or the state was changed by others while batches were applied; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: `treekeeper status` shows what they say now; the next sync repairs it: `treekeeper sync`
+    failed: another client changed the version or the state while the batches were being applied; 1 of 2 batches were applied, which is marked as incomplete
+    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
     ");
     let theirs = run(cluster("{\"version\":false}", applying("theirs", 1, 2)));
     assert!(
@@ -303,7 +303,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
     insta::assert_snapshot!(run(cluster("{\"version\":null}", applying(SYNC, 1, 2))), @"
     read fetch relate files read lock read observe files access commit read release
     refused: the cluster is stopped, by a host or by hand
-    warning: 1 of 2 batches are in the tree, which is marked as incomplete
+    warning: 1 of 2 batches were applied, which is marked as incomplete
     CRITICAL ALL STOP, cluster version is None
     ");
 }
@@ -318,8 +318,8 @@ fn a_lost_session_is_reopened() {
     ");
     insta::assert_snapshot!(run(reopened(half())), @"
     read fetch relate files read lock read observe files access commit barrier reopen
-    failed: the session was lost while the plan was applied; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: the next sync repairs it: `treekeeper sync`
+    failed: the session was lost while the plan was being applied; 1 of 2 batches were applied, which is marked as incomplete
+    hint: run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(run(reopened(before())), @"
     read fetch relate files read lock read observe files access commit barrier reopen
@@ -328,8 +328,8 @@ fn a_lost_session_is_reopened() {
     ");
     insta::assert_snapshot!(run(broken("reopen")), @"
     read fetch relate files read lock read observe files access commit barrier reopen
-    unknown: whether the plan was applied is not known: it broke
-    hint: run `treekeeper status` when ZooKeeper answers again; a sync repairs what is missing
+    unknown: it is unknown whether the plan was applied: it broke
+    hint: run `treekeeper status` when ZooKeeper is reachable again; a sync applies any missing changes
     ");
 }
 
@@ -356,8 +356,8 @@ fn an_edit_is_looked_for_in_the_tree() {
     ");
     insta::assert_snapshot!(run(held(false), live(&[("/a", "{\"v\":1}")])).edit(), @"
     read lock read observe commit barrier observe
-    failed: the lock or the session was lost, and the edit is not, or not completely, in the tree
-    hint: run the same command again: it writes only what is missing
+    failed: the lock or the session was lost, and the edit was not applied, or only in part
+    hint: run the same command again: it writes only the remaining changes
     ");
     insta::assert_snapshot!(run(held(true), done.clone()).edit(), @"
     read lock read observe commit barrier observe release
@@ -376,8 +376,8 @@ fn an_edit_is_looked_for_in_the_tree() {
     let world = World::new().answers((0..6).flat_map(|_| [lost(), barrier_answered(true, before())]));
     insta::assert_snapshot!(world.edit(), @"
     read lock read observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier release
-    failed: the plan was sent 6 times, and the connection broke again
-    hint: find out what breaks connections to ZooKeeper, then run the same command again
+    failed: the plan was sent 6 times, and the connection was lost each time
+    hint: find out why connections to ZooKeeper are dropping, then run the same command again
     ");
 }
 
@@ -386,13 +386,13 @@ fn once_it_is_applied_nothing_makes_it_a_failure() {
     insta::assert_snapshot!(World::new().answers([broken("back")]).sync(), @"
     read fetch relate files read lock read observe files commit back
     applied
-    warning: the plan was applied, but could not be read back: it broke
+    warning: the plan was applied, but could not be verified: it broke
     ");
     let differing = ("back", Answer::Differing(vec![path("/a")]));
     insta::assert_snapshot!(World::new().answers([differing]).sync(), @"
     read fetch relate files read lock read observe files commit back
     applied
-    warning: 1 znodes were changed by others since they were written, the first is /a
+    warning: 1 znodes were changed by other clients after they were written, starting with /a
     ");
 }
 
@@ -439,22 +439,22 @@ fn what_is_ended_by_hand_releases_the_lock_and_says_what_has_landed() {
     insta::assert_snapshot!(World::new().answers([interrupted("fetch")]).sync(), @"
     read fetch
     failed: interrupted; nothing was written
-    hint: the next sync starts from the beginning
+    hint: the next sync starts over
     ");
     insta::assert_snapshot!(World::new().answers([interrupted("observe")]).sync(), @"
     read fetch relate files read lock read observe release
     failed: interrupted; nothing was written
-    hint: the next sync starts from the beginning
+    hint: the next sync starts over
     ");
     let halted = CommitAnswer::Halted { transactions: 2 };
     insta::assert_snapshot!(two_batches(World::new().answers([("commit", Answer::Commit(halted))])), @"
     read fetch relate files read lock read observe files access commit release
-    failed: interrupted; 1 of 2 batches are in the tree, which is marked as incomplete
-    hint: the next sync repairs it: `treekeeper sync`
+    failed: interrupted; 1 of 2 batches were applied, which is marked as incomplete
+    hint: run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(World::new().answers([lost(), interrupted("barrier"), interrupted("reopen")]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen
-    unknown: whether the plan was applied is not known: interrupted
-    hint: run `treekeeper status` when ZooKeeper answers again; a sync repairs what is missing
+    unknown: it is unknown whether the plan was applied: interrupted
+    hint: run `treekeeper status` when ZooKeeper is reachable again; a sync applies any missing changes
     ");
 }

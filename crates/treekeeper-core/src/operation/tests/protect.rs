@@ -44,7 +44,7 @@ fn what_is_protected_is_never_deleted_whoever_protects_it() {
     });
     insta::assert_snapshot!(by_configuration, @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/keep and 1 more znode, protected by /a/keep/** in [delete] of the configuration
+    refused: the plan deletes /a/keep and 1 more znode, protected by /a/keep/** in [delete] of the machine configuration
     ");
     let by_repository = World {
         protect: vec!["/a/*"],
@@ -52,7 +52,7 @@ fn what_is_protected_is_never_deleted_whoever_protects_it() {
     };
     insta::assert_snapshot!(by_repository.sync(), @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/gone and 1 more znode, protected by /a/* in treekeeper.toml of the repository
+    refused: the plan deletes /a/gone and 1 more znode, protected by /a/* in the repository file
     ");
     let by_cluster = World {
         readings: VecDeque::from([remembering(&["/**/below"], clean())]),
@@ -80,20 +80,20 @@ fn what_is_protected_and_was_in_no_file_belongs_to_others() {
         format!("{}\n{}", stays.join("\n"), world.reported())
     };
     insta::assert_snapshot!(protecting(vec![("a.zk", "/a\n  /gone\n")]), @"
-    /a/keep stays: it is protected, and no tree file defined it
+    /a/keep is kept: it is protected, and no tree file defined it
     read fetch relate files read lock read observe files commit back
     applied
     ");
     insta::assert_snapshot!(protecting(vec![("a.zk", "/a\n  /keep\n")]), @"
 
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/keep, protected by /a/keep/** in treekeeper.toml of the repository
+    refused: the plan deletes /a/keep, protected by /a/keep/** in the repository file
     ");
     // What can't be read may have had it.
     insta::assert_snapshot!(protecting(Vec::new()), @"
 
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/keep and 1 more znode, protected by /a/keep/** in treekeeper.toml of the repository
+    refused: the plan deletes /a/keep and 1 more znode, protected by /a/keep/** in the repository file
     ");
 }
 
@@ -106,7 +106,7 @@ fn every_offended_glob_is_reported_beside_the_budget() {
     };
     insta::assert_snapshot!(world.sync_with(|_, context| context.delete_budget.znodes_max = 1), @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/gone, protected by /a/gone in treekeeper.toml of the repository; the plan deletes /a/keep, protected by /a/keep since the deployed commit; the plan deletes 3 znodes, the budget is 1 in all and 30 % of a top-level znode
+    refused: the plan deletes /a/gone, protected by /a/gone in the repository file; the plan deletes /a/keep, protected by /a/keep since the deployed commit; the plan deletes 3 znodes, the budget is 1 in all and 30 % of a top-level znode
     ");
 }
 
@@ -118,7 +118,7 @@ fn a_plan_shows_what_is_protected() {
     };
     insta::assert_snapshot!(world.sync_with(|options, _| options.mode = Mode::Plan), @"
     read fetch relate files read observe files
-    planned, would be refused: the plan deletes /a/keep, protected by /a/keep in treekeeper.toml of the repository
+    planned, would be refused: the plan deletes /a/keep, protected by /a/keep in the repository file
     ");
 }
 
@@ -190,7 +190,7 @@ fn an_import_heeds_the_configuration_and_what_the_cluster_remembers() {
     };
     insta::assert_snapshot!(reported(true), @"
     read lock read observe release
-    refused: the plan deletes /a/keep, protected by /a/keep in [delete] of the configuration
+    refused: the plan deletes /a/keep, protected by /a/keep in [delete] of the machine configuration
     ");
     insta::assert_snapshot!(reported(false), @"
     read lock read observe release
@@ -206,7 +206,7 @@ fn a_glob_that_nobody_can_read_is_never_taken_for_nothing() {
     };
     insta::assert_snapshot!(world.sync(), @r#"
     read
-    failed: cannot read /treekeeper/state: "a" in `protected` is no glob
-    hint: if it was damaged by hand, correct the glob there
+    failed: cannot read /treekeeper/state: "a" in `protected` is not a valid glob
+    hint: if a manual edit damaged it, correct the glob there
     "#);
 }

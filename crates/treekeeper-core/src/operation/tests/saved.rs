@@ -81,9 +81,9 @@ fn a_node_that_changed_is_reported_from_inside_the_lock() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files release
-    stale: the plan is stale: what it was made against has changed
-    - /a/b: expected nothing to do, found data version 7 of a znode that the files don't define
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+    stale: the plan is stale: the cluster has changed since it was created
+    - /a/b: expected nothing to do, found data version 7 of a znode that the files do not define
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -95,9 +95,9 @@ fn own_nodes_that_changed_are_reported_without_taking_the_lock() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read observe files
-    stale: the plan is stale: what it was made against has changed
+    stale: the plan is stale: the cluster has changed since it was created
     - /hosts: expected version OLD at data version 3, found version another at data version 3
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -113,9 +113,9 @@ fn a_plan_that_was_applied_is_reported_so() {
     };
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read observe
-    stale: the plan is applied already: the cluster is at its commit, and the tree is as it would make it
+    stale: the plan has already been applied: the cluster is at its commit, and the tree matches
     - /hosts: expected version OLD at data version 3, found version NEW at data version 3
-    - /a: expected data to be changed, found that the commit leaves it: this release or configuration reads it in another way
+    - /a: expected data to be changed, found no change: this release or configuration reads the commit differently
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
 }
@@ -125,9 +125,9 @@ fn a_conflict_is_reported_and_never_planned_around() {
     let world = World::new().answers([rejected(0, 3, OpFault::NotEmpty)]);
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files commit read observe release
-    stale: the plan is stale: what it was made against has changed
-    - /a: expected no other write there while the plan is applied, found another write: the node has children
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+    stale: the plan is stale: the cluster has changed since it was created
+    - /a: expected no concurrent write while the plan is applied, found another write: the znode has children
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -190,6 +190,6 @@ fn another_repository_is_no_place_to_apply_a_plan_from() {
     insta::assert_snapshot!(apply(World::new().answers([("fetch", other)])), @"
     read fetch
     failed: the plan was made from another repository (root commit ROOT, this one has OLD)
-    hint: name the repository of the plan with `--url`, or make a plan from this one: `treekeeper plan --out FILE`
+    hint: pass the plan's repository with `--url`, or create a plan from this one with `treekeeper plan --out FILE`
     ");
 }

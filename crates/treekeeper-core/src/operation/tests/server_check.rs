@@ -150,23 +150,23 @@ fn what_the_server_would_refuse_is_reported_with_its_place() {
         format!("the server{end}")
     };
     insta::assert_snapshot!(reported(OpFault::NotEmpty), @"
-    the server would refuse it: deleting /a/z: the node has children
+    the server would refuse it: deleting /a/z: the znode has children
     hint: the znode was written after the tree was read: run the same command again
     not-empty
     ");
     insta::assert_snapshot!(reported(OpFault::NoAuth), @"
     the server would refuse it: ZooKeeper denies deleting in /a
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     no-auth
     ");
     insta::assert_snapshot!(reported(OpFault::Quota), @"
     the server would refuse it: deleting /a/z: a quota would be exceeded
-    hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
+    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     quota
     ");
     insta::assert_snapshot!(reported(OpFault::InvalidAcl), @"
-    the server would refuse it: deleting /a/z: the server does not take the ACL
-    hint: check `acl` in [auth]: this server doesn't know a scheme or an id that it names
+    the server would refuse it: deleting /a/z: the server rejects the ACL
+    hint: check `acl` in [auth]: the server does not recognize one of its schemes or ids
     invalid-acl
     ");
     insta::assert_snapshot!(reported(OpFault::Other("it has a headache".to_owned())), @"
@@ -179,7 +179,7 @@ fn what_the_server_would_refuse_is_reported_with_its_place() {
     let reported = check_on_server(world, |_, _| {});
     insta::assert_snapshot!(reported.split_once("the server").unwrap().1, @"
      would refuse it: creating /treekeeper: the ACL denies it
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     no-auth
     ");
 }

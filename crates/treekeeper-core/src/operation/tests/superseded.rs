@@ -9,19 +9,19 @@ fn batches_that_another_sync_went_over_are_not_said_to_be_unwritten() {
     let theirs = || cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, theirs())])), @"
     read fetch relate files read lock read observe files access commit barrier
-    failed: the cluster lock was taken away while the plan was applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
     hint: run the same command again
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, theirs())])), @"
     read fetch relate files read lock read observe files access commit barrier release
-    failed: the cluster lock was taken away while the plan was applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
     hint: run the same command again
     ");
     insta::assert_snapshot!(
         two_batches(World::new().answers([lost(), session_lost("barrier"), reopened(theirs())])),
         @"
     read fetch relate files read lock read observe files access commit barrier reopen
-    failed: the session was lost while the plan was applied, and another sync has written since
+    failed: the session was lost while the plan was being applied, and another sync has written since
     hint: run the same command again
     "
     );
@@ -47,7 +47,7 @@ fn the_one_transaction_that_ends_batches_counts_them_when_it_is_lost() {
     ];
     insta::assert_snapshot!(two_batches(world.answers(answers)), @"
     read fetch relate files read lock read observe files access commit read observe commit barrier
-    failed: the cluster lock was taken away while the plan was applied, and another sync has written since
+    failed: the cluster lock was lost while the plan was being applied, and another sync has written since
     hint: run the same command again
     ");
 }
@@ -61,13 +61,13 @@ fn a_state_that_was_made_again_shows_nothing() {
     };
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
-    unknown: the cluster lock was taken away, and /treekeeper/state no longer says what was written
-    hint: `treekeeper plan` shows what differs; a sync repairs it
+    unknown: the cluster lock was lost, and /treekeeper/state no longer records what was written
+    hint: `treekeeper plan` shows the differences, and a sync repairs them
     ");
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen
-    unknown: the session was lost, and /treekeeper/state no longer says what was written
-    hint: `treekeeper plan` shows what differs; a sync repairs it
+    unknown: the session was lost, and /treekeeper/state no longer records what was written
+    hint: `treekeeper plan` shows the differences, and a sync repairs them
     ");
 }
 
@@ -80,8 +80,8 @@ fn a_state_that_somebody_else_wrote_after_it_was_made_again_shows_nothing() {
     };
     insta::assert_snapshot!(World::new().answers([lost(), session_lost("barrier"), reopened(recreated())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier reopen
-    unknown: the session was lost, and /treekeeper/state no longer says what was written
-    hint: `treekeeper plan` shows what differs; a sync repairs it
+    unknown: the session was lost, and /treekeeper/state no longer records what was written
+    hint: `treekeeper plan` shows the differences, and a sync repairs them
     ");
 }
 
@@ -104,7 +104,7 @@ fn a_state_that_has_forgotten_shows_nothing() {
     ");
     insta::assert_snapshot!(reported(9), @"
     read fetch relate files read lock read observe files commit barrier reopen
-    unknown: the session was lost, and /treekeeper/state no longer says what was written
-    hint: `treekeeper plan` shows what differs; a sync repairs it
+    unknown: the session was lost, and /treekeeper/state no longer records what was written
+    hint: `treekeeper plan` shows the differences, and a sync repairs them
     ");
 }

@@ -212,7 +212,7 @@ fn changes_of_formatting_are_said_in_words() {
     let text = numbered(|it| format!("- name: n{it}\n  port: {it}\n"));
     let indented = text.replace("  port", "\tport").replace("n399\n", "n399 \n");
     insta::assert_snapshot!(change(&text, &indented), @r"
-    ~ text: only blanks differ in 401 lines
+    ~ text: only whitespace differs in 401 lines
       - 2    port: 0
       + 2  \x09port: 0
       - 4    port: 1
@@ -222,11 +222,11 @@ fn changes_of_formatting_are_said_in_words() {
     ");
     insta::assert_snapshot!(change(&text.replace('\n', "\r\n"), &text), @"~ text: only line endings differ: CRLF -> LF");
     insta::assert_snapshot!(change(&text, &text.replacen('\n', "\r\n", 3)), @"~ text: only line endings differ: LF -> CRLF in 3 of 800 lines");
-    insta::assert_snapshot!(change(&text, text.trim_end()), @"~ text: only the newline at the end was removed");
+    insta::assert_snapshot!(change(&text, text.trim_end()), @"~ text: only the final newline was removed");
     // The one change of meaning isn't lost among the others.
     let edited = indented.replace(": 300\n", ": 301\n").replace('\n', "\r\n");
     insta::assert_snapshot!(change(&text, &edited), @r"
-    ~ text: 1 of 800 lines changed; blanks differ in 400 other lines; line endings differ: LF -> CRLF
+    ~ text: 1 of 800 lines changed; whitespace differs in 400 other lines; line endings differ: LF -> CRLF
         599  - name: n299
         600  \x09port: 299
         601  - name: n300
@@ -311,8 +311,8 @@ fn json_in_a_text_is_compared_as_what_it_is() {
     let json = format!("{{\"hosts\": [{}0], \"z\": 1}}", numbered(|it| format!("{it}, ")));
     let compact = json.replace(' ', "");
     let reordered = format!("{{\"z\":1,{}}}", &compact[1..compact.len() - 7]);
-    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&compact)), @"~ x: only blanks in its JSON differ");
-    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&reordered)), @"~ x: only the notation of its JSON differs, such as the order of keys");
+    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&compact)), @"~ x: only the whitespace in its JSON differs");
+    insta::assert_snapshot!(of_property(&quoted(&json), &quoted(&reordered)), @"~ x: only the formatting of its JSON differs, such as the order of keys");
     insta::assert_snapshot!(of_property(&quoted(&json), &json.replace(" 70,", "")), @"
     ~ x: JSON text -> object
     - x.hosts[70] = 70

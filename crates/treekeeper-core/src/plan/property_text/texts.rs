@@ -54,7 +54,7 @@ impl PropertyView<'_> {
         if has_changed_blanks(&exact) {
             let loose = line_diff(old, new, Equality::WithoutBlanks, context);
             if loose.lines.is_empty() {
-                found.formatting = vec![format!("blanks differ in {}", counted(loose.blanks, ""))];
+                found.formatting = vec![format!("whitespace differs in {}", counted(loose.blanks, ""))];
                 found.lines = if self.width.is_some() {
                     loose.examples
                 } else {
@@ -63,7 +63,7 @@ impl PropertyView<'_> {
                 return found;
             }
             if is_cut && loose.blanks > 0 {
-                found.formatting = vec![format!("blanks differ in {}", counted(loose.blanks, "other "))];
+                found.formatting = vec![format!("whitespace differs in {}", counted(loose.blanks, "other "))];
                 found.lines = loose.lines;
             }
         }
@@ -95,7 +95,7 @@ fn line_ends(old: &MaskedText, new: &MaskedText, words: &mut Vec<String>) {
     }
     if old.len() > 0 && new.len() > 0 && old.ends_with_newline != new.ends_with_newline {
         let what = if new.ends_with_newline { "added" } else { "removed" };
-        words.push(format!("the newline at the end was {what}"));
+        words.push(format!("the final newline was {what}"));
     }
 }
 

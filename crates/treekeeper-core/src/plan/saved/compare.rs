@@ -144,7 +144,7 @@ impl SavedPlan {
             return Some(StaleItem::new(
                 parent.as_str(),
                 format!("the znode created by 0x{expected:x}"),
-                format!("one created by 0x{czxid:x}: it was deleted and created again"),
+                format!("one created by 0x{czxid:x}: it was deleted and recreated"),
             ));
         }
         let data = change.data().map(|data| self.key.short(data));
@@ -152,7 +152,7 @@ impl SavedPlan {
             StaleItem::new(
                 change.path().as_str(),
                 "the data that the plan shows",
-                "other data: this release or configuration reads the commit in another way",
+                "different data: this release or configuration reads the commit differently",
             )
         })
     }
@@ -188,7 +188,8 @@ impl SavedPlan {
             StaleItem::new(
                 change.path().as_str(),
                 "the properties that the plan shows",
-                "others: the plan was edited, or [secrets] has other names now",
+                "different properties: the plan was edited, or the names in [secrets] have \
+                 changed",
             )
         })
     }
@@ -227,7 +228,7 @@ fn stale(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     let is_recreated = operation.czxid.is_some_and(|czxid| czxid != node.czxid.0);
     let found = match is_recreated {
         true => format!(
-            "data version {} of one created by 0x{:x}: it was deleted and created again",
+            "data version {} of one created by 0x{:x}: it was deleted and recreated",
             node.version.0, node.czxid.0
         ),
         false => format!("data version {}", node.version.0),
@@ -243,13 +244,13 @@ fn gone(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     match (is_same, operation.action.as_str()) {
         (true, "delete") => StaleItem::new(
             &operation.path,
-            "a znode that may be deleted",
-            "something below it that must stay: ephemeral znodes, or queued agents",
+            "a znode that can be deleted",
+            "descendants that must be kept: ephemeral znodes or queued agents",
         ),
         (true, _) => StaleItem::new(
             &operation.path,
             "data to be changed",
-            "that the commit leaves it: this release or configuration reads it in another way",
+            "no change: this release or configuration reads the commit differently",
         ),
         (false, _) => stale(operation, live),
     }
@@ -262,13 +263,13 @@ fn added(change: &Change, live: &LiveTree) -> StaleItem {
         (Change::Create { .. }, _) | (_, None) => "no znode: it would have to be created".to_owned(),
         (Change::Set { .. }, Some(node)) => {
             format!(
-                "data version {} with other data than the files say",
+                "data version {}, with data that differs from the files",
                 node.version.0
             )
         }
         (Change::Delete { .. }, Some(node)) => {
             format!(
-                "data version {} of a znode that the files don't define",
+                "data version {} of a znode that the files do not define",
                 node.version.0
             )
         }

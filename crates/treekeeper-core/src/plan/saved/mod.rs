@@ -160,10 +160,10 @@ pub struct SavedPlan {
 pub enum SavedFault {
     #[error("it is not a saved plan ({0})")]
     NotAPlan(String),
-    #[error("its schema is {found}, this release reads {SCHEMA}")]
+    #[error("its schema is {found}, but this release reads {SCHEMA}")]
     Schema { found: u64 },
     /// It was edited or truncated.
-    #[error("its digest doesn't fit what it holds: it was edited or damaged")]
+    #[error("its digest does not match its content: it was edited or damaged")]
     Digest,
 }
 

@@ -90,7 +90,7 @@ fn other_bytes_are_other_data_and_secrets_in_them_stay_hidden() {
     ~ /a
         ~ a = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete.
-    Nothing to change: 1 znode is as the files say.
+    Nothing to change: 1 znode is in sync.
     "#);
     let respelled = of(r#"{"password": "canary"}"#, r#"{"password":"canary"}"#);
     assert!(
@@ -133,8 +133,8 @@ fn a_mount_that_is_given_up_is_an_orphan_and_one_that_became_a_root_is_not() {
     };
     let none = desired(&[], &[]);
     insta::assert_snapshot!(text(&diff(&none, &live, &options(&["c/a"], &[]))), @r"
-    ? /c/a is no longer in the files and stays, 2 znodes
-    Nothing to change: 0 znodes are as the files say.
+    ? /c/a is no longer in the files and is kept, 2 znodes
+    Nothing to change: 0 znodes are in sync.
     ");
     insta::assert_snapshot!(text(&diff(&none, &live, &options(&["c/a"], &["c/a"]))), @r"
     - /c/a
@@ -151,7 +151,7 @@ fn a_mount_that_is_given_up_is_an_orphan_and_one_that_became_a_root_is_not() {
     // A root of which only a mount is left is never pruned: the mount would go with it.
     let part = mounted(&[("/d", ""), ("/d/x", "")], &["/d/x"], &[]);
     insta::assert_snapshot!(text(&diff(&part, &live, &options(&["d"], &["d"]))), @r"
-    ? /d is no longer in the files and stays, 2 znodes (mounts are below it)
-    Nothing to change: 1 znode is as the files say.
+    ? /d is no longer in the files and is kept, 2 znodes (there are mounts below it)
+    Nothing to change: 1 znode is in sync.
     ");
 }

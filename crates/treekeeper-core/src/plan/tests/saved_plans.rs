@@ -204,28 +204,28 @@ fn what_is_no_plan_of_this_release_is_refused_with_a_next_step() {
         ),
     };
     insta::assert_snapshot!(said(""), @"
-    it is not a plan that `treekeeper plan --out` wrote (line 1, column 0)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    it is not a plan written by `treekeeper plan --out` (line 1, column 0)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said("{\"schema\":1}"), @"
-    it is not a plan that `treekeeper plan --out` wrote (line 1, column 12)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    it is not a plan written by `treekeeper plan --out` (line 1, column 12)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said("{\"kind\":\"\u{202e}x\",\"schema\":1}"), @r"
-    it is not a plan that `treekeeper plan --out` wrote (its kind is `\u{202e}x`)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    it is not a plan written by `treekeeper plan --out` (its kind is `\u{202e}x`)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text.replace("\"schema\":1", "\"schema\":2")), @"
-    its schema is 2, this release reads 1
-    hint: make a new one with this release: `treekeeper plan --out FILE`
+    its schema is 2, but this release reads 1
+    hint: create a new plan with this release: `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text[..text.len() / 2]), @r"
-    it is not a plan that `treekeeper plan --out` wrote (line 18, column 0)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    it is not a plan written by `treekeeper plan --out` (line 18, column 0)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text.replace("v1", "v2")), @"
-    its digest doesn't fit what it holds: it was edited or damaged
-    hint: a plan is applied as it was made or not at all; make a new one: `treekeeper plan --out FILE`
+    its digest does not match its content: it was edited or damaged
+    hint: a saved plan can only be applied unmodified; create a new one with `treekeeper plan --out FILE`
     ");
 }
 
@@ -245,8 +245,8 @@ fn a_plan_that_shows_something_else_is_not_applied() {
             }
         }
     };
-    insta::assert_snapshot!(misleads("\"n\":2", "\"n\":3"), @"/a: expected the properties that the plan shows, found others: the plan was edited, or [secrets] has other names now");
-    insta::assert_snapshot!(misleads("\"list\":", "\"lists\":"), @"/a/new: expected the properties that the plan shows, found others: the plan was edited, or [secrets] has other names now");
+    insta::assert_snapshot!(misleads("\"n\":2", "\"n\":3"), @"/a: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] have changed");
+    insta::assert_snapshot!(misleads("\"list\":", "\"lists\":"), @"/a/new: expected the properties that the plan shows, found different properties: the plan was edited, or the names in [secrets] have changed");
     for (from, to) in [
         ("\"counts\":", "\"approved\":true,\"counts\":"),
         ("\"action\":", "\"note\":\"harmless\",\"action\":"),
@@ -294,19 +294,19 @@ fn every_kind_of_move_is_reported() {
     let mut longer = vec![("/a", "{\"n\":1}"), ("/a/0", "")];
     longer.extend(&LIVE[1..]);
     insta::assert_snapshot!(stale(&longer), @"
-    /a/0: expected nothing to do, found data version 2 of a znode that the files don't define
-    /a/db: expected data version 2 of the znode created by 0x66, found data version 3 of one created by 0x67: it was deleted and created again
-    /a/old: expected data version 3 of the znode created by 0x67, found data version 4 of one created by 0x68: it was deleted and created again
-    /a/old/below: expected data version 4 of the znode created by 0x68, found data version 5 of one created by 0x69: it was deleted and created again
+    /a/0: expected nothing to do, found data version 2 of a znode that the files do not define
+    /a/db: expected data version 2 of the znode created by 0x66, found data version 3 of one created by 0x67: it was deleted and recreated
+    /a/old: expected data version 3 of the znode created by 0x67, found data version 4 of one created by 0x68: it was deleted and recreated
+    /a/old/below: expected data version 4 of the znode created by 0x68, found data version 5 of one created by 0x69: it was deleted and recreated
     ");
     insta::assert_snapshot!(stale(&but("/a/old/below", None)), @"/a/old/below: expected data version 4, found no znode");
-    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found that the commit leaves it: this release or configuration reads it in another way");
+    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found no change: this release or configuration reads the commit differently");
     let mut more = LIVE.to_vec();
     more.extend([("/a/new", ""), ("/a/old/session!", ""), ("/a/third", "")]);
     insta::assert_snapshot!(stale(&more), @"
     /a/new: expected no znode, found data version 7
-    /a/old: expected a znode that may be deleted, found something below it that must stay: ephemeral znodes, or queued agents
-    /a/third: expected nothing to do, found data version 9 of a znode that the files don't define
+    /a/old: expected a znode that can be deleted, found descendants that must be kept: ephemeral znodes or queued agents
+    /a/third: expected nothing to do, found data version 9 of a znode that the files do not define
     ");
 }
 
@@ -331,9 +331,9 @@ fn a_commit_that_reads_differently_is_reported() {
     );
     let reported: String = found.iter().map(|stale| format!("{stale}\n")).collect();
     insta::assert_snapshot!(reported, @"
-    /a: expected the data that the plan shows, found other data: this release or configuration reads the commit in another way
-    /a/db: expected the data that the plan shows, found other data: this release or configuration reads the commit in another way
-    /a/new: expected the data that the plan shows, found other data: this release or configuration reads the commit in another way
+    /a: expected the data that the plan shows, found different data: this release or configuration reads the commit differently
+    /a/db: expected the data that the plan shows, found different data: this release or configuration reads the commit differently
+    /a/new: expected the data that the plan shows, found different data: this release or configuration reads the commit differently
     ");
 }
 

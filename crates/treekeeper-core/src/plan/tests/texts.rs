@@ -82,10 +82,10 @@ fn a_plan_shows_creates_and_changes_then_deletes_then_what_stays() {
     - /app/old
     - /app/old/leaf
     - /app/services/dead
-    = /app/services stays: it holds ephemeral znodes
-    = /app/services/web/10.0.0.1:80 stays: it is ephemeral (session 0xe9)
-    = /app/up stays: it is ephemeral (session 0xea)
-    ? /legacy is no longer in the files and stays, 2 znodes (--prune-roots deletes it)
+    = /app/services is kept: it contains ephemeral znodes
+    = /app/services/web/10.0.0.1:80 is kept: it is ephemeral (session 0xe9)
+    = /app/up is kept: it is ephemeral (session 0xea)
+    ? /legacy is no longer in the files and is kept, 2 znodes (--prune-roots deletes it)
     Plan: 1 to create, 3 to change, 3 to delete (1 transaction, 425 bytes).
     ");
 }
@@ -227,7 +227,7 @@ fn nothing_from_outside_reaches_the_terminal_raw() {
         + k\x1b\u2028 = 1\nERROR x = u'\x1b[2J\u202e\u200b\xe9 \ud800'
         + l\x07 -> /\x1b
     - /a/\x1b[2J\u202ex\\
-    = /a/e\u200b stays: it is ephemeral (session 0xe3)
+    = /a/e\u200b is kept: it is ephemeral (session 0xe3)
     Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 159 bytes).
     ");
     let mut json = String::new();
@@ -263,7 +263,7 @@ fn long_values_are_cut_in_the_middle_and_still_show_that_they_differ() {
 fn a_plan_of_nothing_is_one_sentence() {
     let same = [("/a", "{\"x\":1,\"y\":2}"), ("/a/b", "{}")];
     let plan = planned(&same, &[("/a", "{\"y\": 2, \"x\": 1}"), ("/a/b", "")]);
-    insta::assert_snapshot!(text(&plan), @"Nothing to change: 2 znodes are as the files say.");
+    insta::assert_snapshot!(text(&plan), @"Nothing to change: 2 znodes are in sync.");
     assert_eq!(batches(&plan, &BatchLimits::default()), Ok(vec![]));
 }
 
@@ -307,8 +307,8 @@ fn pruned_orphans_are_deleted_but_for_what_must_stay() {
     let plan = diff(&desired(&[], &[]), &live(&found), &options);
     insta::assert_snapshot!(text(&plan), @"
     - /role-locks/web
-    = /role-locks stays: agents are queued for it
-    ? /old is no longer in the files and stays, 4 znodes (an application has ephemeral znodes there)
+    = /role-locks is kept: agents are queued for it
+    ? /old is no longer in the files and is kept, 4 znodes (an application has ephemeral znodes there)
     Plan: 0 to create, 0 to change, 1 to delete (1 transaction, 49 bytes).
     ");
 }
@@ -388,7 +388,7 @@ fn a_change_that_no_request_can_hold_is_named() {
         [0..1, 1..2]
     );
     let error = batches(&plan(room + 1), &limits).unwrap_err();
-    insta::assert_snapshot!(error, @"a transaction that writes /a would have 1048576 bytes, a server takes 1048575");
+    insta::assert_snapshot!(error, @"a transaction that writes /a would have 1048576 bytes; the server's limit is 1048575");
 }
 
 /// A commit that changes `/a` and adds `/a/new`, over a tree in which others have changed `/a`, `/b` and `/c`.
@@ -424,7 +424,7 @@ fn drift_is_shown_apart_from_what_the_commit_changes() {
         )
     };
     insta::assert_snapshot!(shown(&origins), @"
-    Changes of this commit:
+    Changes in this commit:
     ~ /a
         ~ n = 1 -> 2
     + /a/new

@@ -57,14 +57,14 @@ fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
         look: Some(look("", Outcome::Failed(Failure::new("git is away")))),
         ..Known::default()
     };
-    insta::assert_snapshot!(said(&known), @"observing: Never synced: there is no /hosts. No commit is known yet: git is away.");
+    insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
 }
 
 #[test]
 fn one_word_and_one_sentence_say_how_the_cluster_is() {
     let deployed = format!("\"{DEPLOYED}\"");
     let mut known = Known::default();
-    insta::assert_snapshot!(said(&known), @"observing: Nothing is known yet.");
+    insta::assert_snapshot!(said(&known), @"observing: The daemon is starting.");
     known.away = Some("no server answers".to_owned());
     insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
     known.cluster = cluster(&deployed, drift(0));
@@ -76,7 +76,7 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     known.note_look(look(NEWER, Outcome::Planned), "");
-    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waits for a sync.");
+    insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waiting for a sync.");
     known.note_look(look(NEWER, Outcome::Failed(Failure::new("git is away"))), "");
     insta::assert_snapshot!(said(&known), @"pending: feed1234feed is not deployed yet: git is away.");
     let unchanged = Receipt {
@@ -90,9 +90,9 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     known.note_look(Ending::of(&unchanged, &[]), "");
     insta::assert_snapshot!(said(&known), @"in-sync: At 0defaced0def, no hosts.");
     (known.look, known.is_stalled) = (failed, true);
-    insta::assert_snapshot!(said(&known), @"stalled: No success for ten minutes: git is away.");
+    insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
-    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` ends it.");
+    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) fn sentence(cluster: &ClusterReading) -> String {
 
 fn condition(cluster: &ClusterReading) -> String {
     if cluster.hosts_node.is_none() {
-        return format!("Never synced: there is no {}.", cluster.hosts_path);
+        return format!("Never synced: {} does not exist.", cluster.hosts_path);
     }
     let version = match cluster.version() {
         Err(fault) => return format!("Broken: {} {fault}.", cluster.hosts_path),
@@ -44,12 +44,13 @@ fn condition(cluster: &ClusterReading) -> String {
             None => "the next sync finishes it".to_owned(),
         };
         return format!(
-            "Incomplete: {} of {} batches of {to:.12} are in the tree; {finishes}.",
+            "Incomplete: {} of {} batches of {to:.12} were applied; {finishes}.",
             state.step, state.steps
         );
     }
     if version == ClusterVersion::Paused {
-        return "Paused: the version is False; the next sync does not wait for hosts to converge. `treekeeper resume` ends it.".to_owned();
+        return "Paused: hosts will not deploy (the version is False), and the next sync does not \
+             wait for them. `treekeeper resume` ends the pause.".to_owned();
     }
     let hosts = cluster.hosts.len();
     let missing = match missing(cluster).len() {
@@ -91,8 +92,8 @@ fn stop_sentence(cluster: &ClusterReading) -> String {
         several => format!(" {several} hosts report errors."),
     };
     let resume = match FailedDeploy::of(cluster) {
-        Some(failed) => format!("would deploy {:.12} again", failed.commit),
-        None => "ends it".to_owned(),
+        Some(failed) => format!("would redeploy {:.12}", failed.commit),
+        None => "lifts the stop".to_owned(),
     };
     format!("ALL STOP, {note}.{failing} `treekeeper resume` {resume}.")
 }

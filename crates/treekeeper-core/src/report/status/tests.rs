@@ -29,9 +29,9 @@ fn one_sentence_says_how_the_cluster_is() {
     let said = |version, hosts: &[_]| sentence(&cluster(version, hosts));
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
-    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand. `treekeeper resume` ends it.");
-    insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is neither a string, a number, None nor False.");
-    insta::assert_snapshot!(said("false", &[]), @"Paused: the version is False; the next sync does not wait for hosts to converge. `treekeeper resume` ends it.");
+    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");
+    insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is not a string, a number, None or False.");
+    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy (the version is False), and the next sync does not wait for them. `treekeeper resume` ends the pause.");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         report.host_lines(),
         [
             "host      web-7  v0  behind",
-            "hosts     30 in all: 0 failed, 1 behind, 0 missing; `treekeeper hosts` lists them",
+            "hosts     30 total: 0 failed, 1 behind, 0 missing; `treekeeper hosts` lists them",
         ]
     );
 }

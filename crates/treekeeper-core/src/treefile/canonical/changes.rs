@@ -24,7 +24,7 @@ pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &[String]) -
         .unwrap_or(old.len());
     let mut text = String::new();
     if before.as_bytes() != file {
-        text.push_str("     the file has a byte order mark, or lines that end in a carriage return alone\n");
+        text.push_str("     the file has a byte order mark, or lines that end in a bare carriage return\n");
     }
     let mut changed = 0;
     for (place, old) in old.iter().enumerate() {
@@ -39,7 +39,7 @@ pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &[String]) -
     if !before.ends_with('\n') && !after.is_empty() {
         changed += 1;
         if changed <= lines_max {
-            text.push_str("     the last line has no end\n");
+            text.push_str("     the last line has no newline\n");
         }
     }
     let more = changed.saturating_sub(lines_max);
@@ -136,7 +136,7 @@ mod tests {
           +   y = 2
         5 - \u{9}/b\u{d}
           +   /b
-          the last line has no end
+          the last line has no newline
         ");
         assert_snapshot!(reported("/a\n\tx=1\n\ty = 2  \n\t/b\r\n\n\n", 2), @r"
         2 - \u{9}x=1

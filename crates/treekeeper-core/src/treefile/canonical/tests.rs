@@ -102,12 +102,12 @@ fn blank_lines_stay_between_statements_only() {
 #[test]
 fn a_file_with_errors_has_no_canonical_form() {
     assert_snapshot!(formatted("/a\n  x = f()\n"), @r"
-    error[TK0203]: a call is not evaluated
+    error[TK0203]: function calls are not supported
      --> t.zk:2:7
       |
     2 |   x = f()
       |       ^^^
-      = help: only values and operators are evaluated, never calls
+      = help: use only literal values and operators
     ");
 }
 

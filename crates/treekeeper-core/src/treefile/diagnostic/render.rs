@@ -105,7 +105,7 @@ impl Diagnostic {
     pub fn said(&self, secrets: &[String]) -> Cow<'_, str> {
         match self.shows_value(secrets) {
             Some(key) => {
-                format!("the value of {key} cannot be read; what is wrong with it may be secret").into()
+                format!("the value of {key} is invalid; details are hidden because it may be a secret").into()
             }
             None => Cow::Borrowed(&self.message),
         }

@@ -136,7 +136,7 @@ fn names_with_slashes_are_paths_and_keep_their_spelling() {
 #[test]
 fn a_diagnostic_shows_the_line_and_what_to_write() {
     insta::assert_snapshot!(rendered("/a\n\tx = 1\n\tx = 2\n"), @r"
-    error[TK0106]: the property x is there already
+    error[TK0106]: the property x is already defined
      --> t.zk:3:2
       |
     3 |  x = 2
@@ -148,43 +148,43 @@ fn a_diagnostic_shows_the_line_and_what_to_write() {
       = help: keep one of the two lines
     ");
     insta::assert_snapshot!(rendered("/a\n    /b\n  /c\n"), @r"
-    error[TK0103]: this indent fits no line above
+    error[TK0103]: the indentation matches no earlier line
      --> t.zk:3:1
       |
     3 |   /c
       | ^^
-      = help: the lines above allow an indent of 0, or a deeper one than the last line's
+      = help: indent by 0, or deeper than the previous line
     ");
 }
 
 #[test]
 fn control_characters_are_escaped_and_carets_stand_right() {
     insta::assert_snapshot!(rendered("/\u{e9}\u{1b}[31m\u{202e}b c\n/a\u{1b}b\n"), @r"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> t.zk:1:1
       |
     1 | /é\u{1b}[31m\u{202e}b c
       | ^^^^^^^^^^^^^^^^^^^^^^^
-      = help: a type is behind a colon: `/name : type`; a name with blanks is in quotes: `/ 'a name'`
+      = help: write a type after a colon, `/name : type`, and quote a name with spaces, `/ 'a name'`
 
-    error[TK0108]: a node's name cannot hold the character U+001B
+    error[TK0108]: a znode name cannot contain the character U+001B
      --> t.zk:2:3
       |
     2 | /a\u{1b}b
       |   ^^^^^^
-      = help: ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; treekeeper also those that hide or reorder text
+      = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
     ");
 }
 
 #[test]
 fn long_lines_are_cut_around_the_place() {
     insta::assert_snapshot!(rendered(&format!("/{}\u{1}{}\n", "a".repeat(200), "b".repeat(200))), @r"
-    error[TK0108]: a node's name cannot hold the character U+0001
+    error[TK0108]: a znode name cannot contain the character U+0001
      --> t.zk:1:202
       |
     1 | ...aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\u{1}bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb...
       |                                            ^^^^^
-      = help: ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; treekeeper also those that hide or reorder text
+      = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
     ");
 }
 
@@ -194,13 +194,13 @@ fn secrets_are_masked_in_lines_and_messages() {
     let shown = rendered(text);
     assert!(!shown.contains("hunter"));
     insta::assert_snapshot!(shown, @r"
-    error[TK0202]: the value of db_password cannot be read; what is wrong with it may be secret
+    error[TK0202]: the value of db_password is invalid; details are hidden because it may be a secret
      --> t.zk:2:17
       |
     2 |   db_password = •••
       |                 ^^^
 
-    error[TK0106]: the property db_password is there already
+    error[TK0106]: the property db_password is already defined
      --> t.zk:3:3
       |
     3 |   db_password = •••
@@ -211,7 +211,7 @@ fn secrets_are_masked_in_lines_and_messages() {
       |   ----------- first here
       = help: keep one of the two lines
 
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> t.zk:4:3
       |
     4 |   TOKEN •••

@@ -41,7 +41,7 @@ pub(super) fn files(
     }
     let unfinished = |file: &Path, error| {
         let place = printable(&staging.to_string_lossy()).into_owned();
-        failed(file, error).with_hint(format!("the files that were still to be written are in {place}"))
+        failed(file, error).with_hint(format!("the remaining files are in {place}"))
     };
     for name in edited
         .iter()
@@ -96,6 +96,6 @@ fn check(base: &Path, name: &str, read: Option<&SharedBytes>) -> io::Result<()> 
         (Ok(now), Some(read)) if now == **read => Ok(()),
         (Err(error), None) if absent.contains(&error.kind()) => Ok(()),
         (Err(error), _) => Err(error),
-        (Ok(_), _) => Err(io::Error::other("it was changed meanwhile")),
+        (Ok(_), _) => Err(io::Error::other("it was modified concurrently")),
     }
 }

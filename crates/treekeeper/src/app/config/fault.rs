@@ -12,7 +12,7 @@ pub fn private_sentence(message: &str, key: &str) -> String {
     let is_word = WORDS.iter().any(|name| key.ends_with(name));
     let names_secrets = SECRET_SECTIONS.iter().any(|section| key.starts_with(section));
     match names_secrets && !is_word {
-        true => format!("this is not what {key} takes; it may be secret and is not shown"),
+        true => format!("invalid value for {key}; it is not shown because it may be a secret"),
         false => sentence(message, key),
     }
 }
@@ -35,18 +35,18 @@ pub fn sentence(message: &str, key: &str) -> String {
         return match elsewhere(name) {
             None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in git), not in the machine configuration".to_owned(),
             Some(place) => format!("`{name}` belongs {place}"),
-            None => format!("there is no key `{name}` here; there are {others}"),
+            None => format!("unknown key `{name}`; expected {others}"),
         };
     }
     if message.starts_with("unknown variant") {
-        return format!("{key} is one of {others}, not `{name}`");
+        return format!("{key} must be one of {others}, not `{name}`");
     }
     if message == "wanted string or table" {
         // The key takes one of a few words; the parser doesn't say what is there.
         return format!("{key} takes {}", taken(key, "a string"));
     }
     match wrong_type {
-        Some((found, expected)) => format!("{key} takes {}, not {}", taken(key, expected), given(found)),
+        Some((found, expected)) => format!("{key} must be {}, not {}", taken(key, expected), given(found)),
         None => message.lines().collect::<Vec<_>>().join("; "),
     }
 }
@@ -67,10 +67,10 @@ fn elsewhere(name: &str) -> Option<String> {
 /// Returns what a key takes, with its default as an example.
 fn taken(key: &str, expected: &str) -> String {
     let kind = match expected {
-        "a string" => "text in quotes",
+        "a string" => "a quoted string",
         "a boolean" => "true or false",
         "a sequence" => "a list",
-        number if number.starts_with(['u', 'i']) => "a whole number, 0 or more",
+        number if number.starts_with(['u', 'i']) => "a non-negative integer",
         section if section.starts_with("struct") => return format!("a section: [{key}]"),
         other => other,
     };
@@ -109,13 +109,13 @@ mod tests {
         insta::assert_snapshot!(said("lock_wait = 5", "lock_wait"), @r#"lock_wait takes text in quotes such as "0s", not 5"#);
         insta::assert_snapshot!(said("repair = 'yes'", "repair"), @r#"repair takes true or false, not "yes""#);
         insta::assert_snapshot!(said("bump = true", "bump"), @r#"bump takes text in quotes such as "commit""#);
-        insta::assert_snapshot!(said("lock = 'x'", "lock"), @"lock is one of `zktools`, `kazoo`, `both`, not `x`");
-        insta::assert_snapshot!(said("[limits]\nznodes = -3", "limits.znodes"), @"limits.znodes takes a whole number, 0 or more, not -3");
-        insta::assert_snapshot!(said("[limits]\ndepth = 1.5", "limits.depth"), @"limits.depth takes a whole number, 0 or more, not 1.5");
+        insta::assert_snapshot!(said("lock = 'x'", "lock"), @"lock must be one of `zktools`, `kazoo`, `both`, not `x`");
+        insta::assert_snapshot!(said("[limits]\nznodes = -3", "limits.znodes"), @"limits.znodes takes a non-negative integer, not -3");
+        insta::assert_snapshot!(said("[limits]\ndepth = 1.5", "limits.depth"), @"limits.depth takes a non-negative integer, not 1.5");
         insta::assert_snapshot!(said("[delete]\nprotect = '/a'", "delete.protect"), @r#"delete.protect takes a list, not "/a""#);
         insta::assert_snapshot!(said("zookeeper = ['a']", "zookeeper"), @r#"zookeeper takes text in quotes such as "127.0.0.1:2181", not a list"#);
         insta::assert_snapshot!(said("git = 3", "git"), @"git takes a section: [git], not 3");
-        insta::assert_snapshot!(said("[secrets]\nname = 3", "secrets.name"), @"there is no key `name` here; there are `names`");
+        insta::assert_snapshot!(said("[secrets]\nname = 3", "secrets.name"), @"unknown key `name`; expected `names`");
         insta::assert_snapshot!(said("acl = 'open'", "acl"), @"`acl` belongs in [auth]");
         insta::assert_snapshot!(said("[git]\nrepair = true", "git.repair"), @"`repair` belongs above the first section");
         insta::assert_snapshot!(said("x = ", "x"), @"string values must be quoted, expected literal string");

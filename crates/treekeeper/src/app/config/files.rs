@@ -18,10 +18,12 @@ use crate::app::text_file::read_clean;
 use crate::progress::NOTE;
 
 /// What `tls` in `[auth]` takes.
-const TLS_HINT: &str = "`tls = {}` trusts the authorities that the system trusts; `tls = { ca = \"FILE\" }` trusts those of a file";
+const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities, and `tls = { ca = \"FILE\" }` uses \
+     those in a file";
 /// What `acl` in `[auth]` takes.
 pub const ACL_HINT: &str =
-    "acl is \"inherit\", \"open\", \"creator\", or a list such as [\"world:anyone:r\", \"auth::cdrwa\"]";
+    "acl must be \"inherit\", \"open\", \"creator\", or a list such as [\"world:anyone:r\", \
+     \"auth::cdrwa\"]";
 
 impl SecretPlace {
     /// Reads the secret: one line, without its line ending. `key` is where its place is configured, such as
@@ -35,14 +37,14 @@ impl SecretPlace {
                 let text = read_clean(path).map_err(|error| match is_place(path) {
                     true => Problem::from(FileError::reading(path, error)).with_code(Code::CONFIGURATION),
                     false => {
-                        Problem::configuration(format!("cannot read the file that {key} names: {error}"))
+                        Problem::configuration(format!("cannot read the file for {key}: {error}"))
                     }
                 })?;
                 warn_of_readers(path);
                 text
             }
             SecretPlace::Env(name) => std::env::var(name).map_err(|_| {
-                Problem::configuration(format!("the environment variable that {key} names is not set"))
+                Problem::configuration(format!("the environment variable for {key} is not set"))
             })?,
         };
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
@@ -60,7 +62,7 @@ fn warn_of_readers(path: &Path) {
     if mode & 0o077 != 0 {
         let path = path.to_string_lossy();
         let path = printable(&path);
-        tracing::warn!(target: NOTE, "others can read {path}, which holds a secret: `chmod 600 {path}`");
+        tracing::warn!(target: NOTE, "{path} contains a secret and is readable by other users: run `chmod 600 {path}`");
     }
 }
 
@@ -130,7 +132,7 @@ pub fn joined(layers: &[Layer]) -> Result<Config, Problem> {
     // Each file's errors were already reported with its name; this can only fail for the same reasons.
     toml::Value::Table(merged)
         .try_into()
-        .map_err(|_| Problem::configuration("the configuration files do not fit together"))
+        .map_err(|_| Problem::configuration("the machine configuration files conflict"))
 }
 
 /// Returns the `[auth]` section of a file as written.
@@ -177,23 +179,24 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     let section = secret_section(whole_line).or_else(|| header.and_then(secret_section));
     let is_of_auth = section == Some("auth");
     if is_of_auth && whole_line.trim_start().starts_with("acl") {
-        return Problem::configuration(format!("{place}: this is not what acl takes")).with_hint(ACL_HINT);
+        return Problem::configuration(format!("{place}: invalid value for acl")).with_hint(ACL_HINT);
     }
     if is_of_auth && whole_line.trim_start().starts_with("tls") {
-        return Problem::configuration(format!("{place}: tls is a section")).with_hint(TLS_HINT);
+        return Problem::configuration(format!("{place}: tls must be a table")).with_hint(TLS_HINT);
     }
     let is_word = fault::WORDS
         .iter()
         .any(|key| whole_line.trim_start().starts_with(key));
     if let Some(section) = section.filter(|_| shows_a_value && !is_word) {
         let problem = Problem::configuration(format!(
-            "{place}: this is not what [{section}] takes; it may be secret and is not shown"
+            "{place}: invalid value in [{section}]; it is not shown because it may be a secret"
         ));
         let name = printable(whole_line.split('=').next().unwrap_or_default().trim());
         return match is_of_auth {
             true => problem.with_remedy(Fix::SecretPlace),
             false => problem.with_hint(format!(
-                "a secret is named by its place: `{name} = {{ file = \"/path\" }}` or `{name} = {{ env = \"NAME\" }}`"
+                "refer to the secret instead: `{name} = {{ file = \"/path\" }}` or `{name} = {{ \
+                 env = \"NAME\" }}`"
             )),
         };
     }

@@ -42,8 +42,8 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         return Finding::fail(
             "cluster",
             format!("{} {fault}", cluster.hosts_path),
-            "if it belongs to another program, name another znode as `path` in [hosts]; else set it: `treekeeper resume \
-             VERSION`, with the commit that the hosts run",
+            "if it belongs to another program, set `path` in [hosts] to another znode; \
+             otherwise run `treekeeper resume VERSION` with the commit that the hosts run",
         );
     }
     match &cluster.state {
@@ -54,35 +54,35 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         ),
         StateReading::Absent if cluster.is_state_gone => Finding::warning(
             "cluster",
-            "/treekeeper/state is missing: what is deployed is unknown",
-            "the next sync writes it again: `treekeeper sync`",
+            "/treekeeper/state is missing, so the deployed commit is unknown",
+            "run `treekeeper sync` to recreate it",
         ),
         StateReading::Absent if cluster.hosts_node.is_some() => Finding::ok(
             "cluster",
             format!(
-                "{} is there, and was never synced by treekeeper: the first sync adopts it",
+                "{} exists but was never synced by treekeeper: the first sync adopts it",
                 cluster.hosts_path
             ),
         ),
-        StateReading::Absent => Finding::ok("cluster", "never synced: the first sync makes what it needs"),
+        StateReading::Absent => Finding::ok("cluster", "never synced: the first sync creates the znodes it needs"),
         StateReading::Present(..) if cluster.state.is_applying() => Finding::warning(
             "cluster",
             "a sync is incomplete",
-            "the next one finishes it: `treekeeper sync`",
+            "run `treekeeper sync` to finish it",
         ),
         StateReading::Present(state, _) if state.roots_version.is_none() => Finding::warning(
             "cluster",
-            "/treekeeper/roots is missing: which znodes are managed is unknown",
-            "the next sync creates it again: `treekeeper sync`",
+            "/treekeeper/roots is missing, so the managed znodes are unknown",
+            "run `treekeeper sync` to recreate it",
         ),
         StateReading::Present(..) if cluster.is_history_gone => Finding::warning(
             "cluster",
-            "/treekeeper/history is missing: what was deployed before is unknown",
-            "the next sync creates it again: `treekeeper sync`",
+            "/treekeeper/history is missing, so earlier deployments are unknown",
+            "run `treekeeper sync` to recreate it",
         ),
         StateReading::Present(state, _) => Finding::ok(
             "cluster",
-            format!("the state can be read, it manages {}", roots(state.roots.len())),
+            format!("the state is readable and manages {}", roots(state.roots.len())),
         ),
     }
 }
@@ -92,7 +92,8 @@ pub fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
-        "look at what differs: `treekeeper diff`; the next sync repairs it: `treekeeper sync --repair`",
+        "review the differences with `treekeeper diff`, and repair them with `treekeeper sync \
+         --repair`",
     )
 }
 
@@ -102,20 +103,22 @@ pub fn reach(reach: &Reach, hosts: &HostsPath, managed: usize) -> Finding {
         return Finding::fail(
             "access",
             format!("ACLs deny {}", some(&reach.denied)),
-            "give treekeeper's identity the permission, or configure the one that has it ([auth])",
+            "grant the permission to treekeeper's identity, or configure an identity that has \
+             it in [auth]",
         );
     }
     if !reach.hidden.is_empty() {
         return Finding::warning(
             "access",
-            format!("the ACL of {} may not be read", some(&shown(&reach.hidden))),
-            "give treekeeper's identity the permission to read, or configure the one that has it ([auth])",
+            format!("no permission to read the ACL of {}", some(&shown(&reach.hidden))),
+            "grant read permission to treekeeper's identity, or configure an identity that has \
+             it in [auth]",
         );
     }
     Finding::ok(
         "access",
         format!(
-            "no ACL denies anything at /, {hosts}, /treekeeper and {}",
+            "the ACLs allow full access to /, {hosts}, /treekeeper and {}",
             roots(managed)
         ),
     )
@@ -127,13 +130,14 @@ pub fn open_acls(reach: &Reach, has_credentials: bool) -> Finding {
         return Finding::ok("open ACLs", "none");
     }
     let fix = if has_credentials {
-        "`zkCli.sh setAcl PATH world:anyone:r,auth::cdrwa` as treekeeper's identity; at the hosts' znode, hosts need `crw`"
+        "run `zkCli.sh setAcl PATH world:anyone:r,auth::cdrwa` as treekeeper's identity; hosts \
+         need `crw` on the hosts znode"
     } else {
-        "where others are not to be trusted: give treekeeper credentials ([auth]), then set ACLs"
+        "if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs"
     };
     Finding::warning(
         "open ACLs",
-        format!("everybody may change {}", some(&shown(&reach.open))),
+        format!("anyone can change {}", some(&shown(&reach.open))),
         fix,
     )
 }
@@ -141,19 +145,21 @@ pub fn open_acls(reach: &Reach, has_credentials: bool) -> Finding {
 /// Reports who could not read what syncs create.
 pub fn new_acls(found: Result<Vec<Restricted>, ZkError>) -> Finding {
     match found {
-        Ok(found) if found.is_empty() => Finding::ok("new znodes", "everybody can read and change them"),
+        Ok(found) if found.is_empty() => Finding::ok("new znodes", "anyone can read and change them"),
         Ok(found) if found.iter().all(|acl| acl.readers.is_none()) => {
             Finding::ok("new znodes", some(&of_each(&found)))
         }
         Ok(found) => Finding::warning(
             "new znodes",
             some(&of_each(&found)),
-            "if hosts or applications with other identities read them: `acl` in [auth], or the ACL of the parent",
+            "if hosts or applications read them with other identities, change `acl` in [auth] \
+             or the ACL of the parent",
         ),
         Err(error) => Finding::warning(
             "new znodes",
-            format!("it is not known who can read them: {error}"),
-            "give treekeeper's identity the permission to read, or configure the one that has it ([auth])",
+            format!("cannot tell who can read them: {error}"),
+            "grant read permission to treekeeper's identity, or configure an identity that has \
+             it in [auth]",
         ),
     }
 }
@@ -166,8 +172,8 @@ fn of_each(found: &[Restricted]) -> Vec<String> {
             Some((parent, _)) => printable(parent),
         };
         match acl.readers.as_deref() {
-            None => format!("below {place} everybody can read them"),
-            Some(readers) => format!("below {place} only {} can read them", some(readers)),
+            None => format!("below {place}, anyone can read them"),
+            Some(readers) => format!("below {place}, only {} can read them", some(readers)),
         }
     };
     found.iter().map(text).collect()
@@ -185,13 +191,15 @@ pub fn quotas(found: Result<Vec<Quota>, ZkError>) -> Finding {
             Finding::warning(
                 "quotas",
                 some(&reported),
-                "a sync that goes over a hard limit is refused: look with `zkCli.sh listquota PATH`",
+                "a sync that exceeds a hard limit is refused: check with `zkCli.sh listquota \
+                 PATH`",
             )
         }
         Err(error) => Finding::warning(
             "quotas",
             format!("unknown: {error}"),
-            "let treekeeper's identity read /zookeeper/quota, or look with `zkCli.sh listquota PATH`",
+            "let treekeeper's identity read /zookeeper/quota, or check with `zkCli.sh listquota \
+             PATH`",
         ),
     }
 }
@@ -202,17 +210,17 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
         Some(state) if state.generation > 0 && state.lock != ours => Finding::fail(
             "lock style",
             format!(
-                "earlier syncs took {}, this configuration takes {}",
+                "earlier syncs took {}, but this configuration takes {}",
                 state.lock.locks(),
                 ours.locks()
             ),
             format!(
-                "set `lock = \"{}\"`, or change it once no other syncer takes the old one: `treekeeper sync \
-                 --adopt`",
+                "set `lock = \"{}\"`, or switch with `treekeeper sync --adopt` once no other \
+                 syncer uses the old lock",
                 state.lock
             ),
         ),
-        Some(state) if state.generation > 0 => Finding::ok("lock style", format!("{ours}, as earlier syncs")),
+        Some(state) if state.generation > 0 => Finding::ok("lock style", format!("{ours}, like earlier syncs")),
         _ => Finding::ok("lock style", ours.to_string()),
     }
 }
@@ -228,20 +236,21 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
     if !by_hand.is_empty() {
         return Finding::fail(
             "syncers",
-            format!("{} was left by hand and never expires", some(&by_hand)),
-            "if it is no longer needed: `treekeeper lock break NODE`",
+            format!("{} was created manually and never expires", some(&by_hand)),
+            "if it is no longer needed, run `treekeeper lock break NODE`",
         );
     }
     if let Some(other) = nodes.iter().find(|queue| !is_taken(queue)) {
         return Finding::warning(
             "syncers",
             format!(
-                "{} is there: a syncer that takes the {} lock is not excluded by {}",
+                "{} exists: a syncer that takes the {} lock is not excluded by {}",
                 other.directory(),
                 other.into_str(),
                 ours.locks()
             ),
-            "while such a syncer is about: `lock = \"both\"`; when there is none any more, delete that node",
+            "set `lock = \"both\"` while such a syncer is in use, and delete that znode \
+             afterwards",
         );
     }
     let other_client = |contender: &&Contender| !contender.data.contains("\"pid\"");
@@ -249,12 +258,12 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
         Some(contender) => Finding::warning(
             "syncers",
             format!(
-                "another syncer is at work: {}",
+                "another syncer is active: {}",
                 treekeeper_core::model::printable(&contender.path)
             ),
-            "`treekeeper lock show` lists them; they exclude each other",
+            "`treekeeper lock show` lists them; the lock keeps them from running at the same time",
         ),
-        None => Finding::ok("syncers", "no other is seen"),
+        None => Finding::ok("syncers", "no other syncer found"),
     }
 }
 
@@ -296,15 +305,15 @@ mod tests {
 
     #[test]
     fn the_cluster_is_judged() {
-        insta::assert_snapshot!(line(state(&cluster(None, StateReading::Absent))), @"Ok: never synced: the first sync makes what it needs");
-        insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), StateReading::Absent))), @"Ok: /hosts is there, and was never synced by treekeeper: the first sync adopts it");
-        insta::assert_snapshot!(line(state(&cluster(Some("raw"), StateReading::Absent))), @"Fail: /hosts holds data that are not a JSON object | if it belongs to another program, name another znode as `path` in [hosts]; else set it: `treekeeper resume VERSION`, with the commit that the hosts run");
+        insta::assert_snapshot!(line(state(&cluster(None, StateReading::Absent))), @"Ok: never synced: the first sync creates the znodes it needs");
+        insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), StateReading::Absent))), @"Ok: /hosts exists but was never synced by treekeeper: the first sync adopts it");
+        insta::assert_snapshot!(line(state(&cluster(Some("raw"), StateReading::Absent))), @"Fail: /hosts holds data that is not a JSON object | if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
         let unreadable = StateReading::Unreadable("its schema is 9".to_owned());
         insta::assert_snapshot!(line(state(&cluster(None, unreadable))), @"Fail: cannot read /treekeeper/state: its schema is 9 | use the release that wrote it, or a newer one");
-        insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state can be read, it manages 0 top-level znodes");
-        insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing: which znodes are managed is unknown | the next sync creates it again: `treekeeper sync`");
+        insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and manages 0 top-level znodes");
+        insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate it");
         let applying = synced(|state| state.phase = treekeeper_core::model::cluster::Phase::Applying);
-        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | the next one finishes it: `treekeeper sync`");
+        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | run `treekeeper sync` to finish it");
     }
 
     #[test]
@@ -312,31 +321,31 @@ mod tests {
         let path = |text: &str| ZnodePath::parse(text).unwrap();
         let names = |names: &[&str]| names.iter().map(|name| path(name)).collect::<Vec<_>>();
         let mut found = Reach::default();
-        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Ok: no ACL denies anything at /, /hosts, /treekeeper and 2 top-level znodes");
+        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Ok: the ACLs allow full access to /, /hosts, /treekeeper and 2 top-level znodes");
         insta::assert_snapshot!(line(open_acls(&found, false)), @"Ok: none");
         found.open = names(&["/a", "/b", "/c", "/d", "/e", "/f", "/g"]);
-        insta::assert_snapshot!(line(open_acls(&found, false)), @"Warning: everybody may change /a, /b, /c, /d, /e and 2 more | where others are not to be trusted: give treekeeper credentials ([auth]), then set ACLs");
-        insta::assert_snapshot!(line(open_acls(&found, true)), @"Warning: everybody may change /a, /b, /c, /d, /e and 2 more | `zkCli.sh setAcl PATH world:anyone:r,auth::cdrwa` as treekeeper's identity; at the hosts' znode, hosts need `crw`");
+        insta::assert_snapshot!(line(open_acls(&found, false)), @"Warning: anyone can change /a, /b, /c, /d, /e and 2 more | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs");
+        insta::assert_snapshot!(line(open_acls(&found, true)), @"Warning: anyone can change /a, /b, /c, /d, /e and 2 more | run `zkCli.sh setAcl PATH world:anyone:r,auth::cdrwa` as treekeeper's identity; hosts need `crw` on the hosts znode");
         found.hidden = names(&["/a"]);
-        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Warning: the ACL of /a may not be read | give treekeeper's identity the permission to read, or configure the one that has it ([auth])");
+        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Warning: no permission to read the ACL of /a | grant read permission to treekeeper's identity, or configure an identity that has it in [auth]");
         found.denied = [Right::Set, Right::DeleteIn]
             .map(|right| Denial::of(right, &path("/a")))
             .to_vec();
-        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Fail: ACLs deny setting /a, deleting in /a | give treekeeper's identity the permission, or configure the one that has it ([auth])");
+        insta::assert_snapshot!(line(reach(&found, &HostsPath::default(), 2)), @"Fail: ACLs deny setting /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]");
         insta::assert_snapshot!(line(quotas(Ok(Vec::new()))), @"Ok: none on managed top-level znodes");
-        insta::assert_snapshot!(line(quotas(Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | let treekeeper's identity read /zookeeper/quota, or look with `zkCli.sh listquota PATH`");
+        insta::assert_snapshot!(line(quotas(Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | let treekeeper's identity read /zookeeper/quota, or check with `zkCli.sh listquota PATH`");
     }
 
     #[test]
     fn locks_are_judged() {
         let recorded = synced(|_| {});
-        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, as earlier syncs");
-        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, this configuration takes both locks | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`"#);
+        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, like earlier syncs");
+        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`"#);
         let never = cluster(None, StateReading::Absent);
         insta::assert_snapshot!(line(lock_style(&never, LockStyle::Kazoo)), @"Ok: kazoo");
         let zktools = LockStyle::Zktools;
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other is seen");
-        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock is there: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
+        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
         let contender = |session, data: &str| Contender {
             is_hidden: false,
             queue: Queue::Zktools,
@@ -347,8 +356,8 @@ mod tests {
             czxid: 1,
             data_version: 0,
         };
-        insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is at work: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists them; they exclude each other");
-        insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was left by hand and never expires | if it is no longer needed: `treekeeper lock break NODE`");
+        insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is active: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
+        insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was created manually and never expires | if it is no longer needed, run `treekeeper lock break NODE`");
         let ours = contender(Some(1), "{\"by\":\"jim\",\"pid\":4}");
         insta::assert_snapshot!(line(syncers(zktools, &[ours], Vec::new())), @"Ok: no other is seen");
     }

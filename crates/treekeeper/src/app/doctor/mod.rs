@@ -63,7 +63,7 @@ pub fn repository(
     let Some(repository) = repository else {
         let missing = Finding::warning(
             "repository",
-            "none is configured: sync, plan and drift need one",
+            "not configured: sync, plan and drift detection need a repository",
             sentence(&Fix::Repository.into(), Command::Sync),
         );
         return (vec![git, missing], Vec::new());
@@ -89,7 +89,8 @@ pub fn repository(
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",
             format!("{revision:.12} has no tree files (*.zk, *.zkx)"),
-            "name their directory: --path DIR, or `path` in [git]; only files directly in it are read",
+            "set their directory with --path DIR, or `path` in [git]; subdirectories are not \
+             searched",
         ),
         Ok((revision, _, _, errors @ 1..)) => Finding::fail(
             "repository",

@@ -21,7 +21,7 @@ pub fn git(version: &str) -> Finding {
     match (numbers.next(), numbers.next()) {
         (Some(major), Some(minor)) if (major, minor) < GIT_MIN => Finding::fail(
             "git",
-            format!("{version} does not know every option that is used"),
+            format!("{version} lacks options that treekeeper uses"),
             format!("install git {}.{} or newer", GIT_MIN.0, GIT_MIN.1),
         ),
         _ => Finding::ok("git", version),
@@ -34,26 +34,26 @@ pub fn server(address: &str, answer: &ServerAnswer, tls: bool) -> Finding {
         ServerAnswer::Facts(facts) => facts,
         ServerAnswer::Silent => {
             let fix = if tls {
-                "ask it beside TLS: `zkServer.sh version` on its machine"
+                "the version cannot be queried over TLS: run `zkServer.sh version` on the server"
             } else {
-                "allow the word in its zoo.cfg: 4lw.commands.whitelist=srvr (`cons` too lets `lock show` print \
-                 addresses)"
+                "add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also \
+                 prints addresses)"
             };
-            let text = format!("{address} does not report its release (srvr)");
+            let text = format!("{address} does not report its version (srvr)");
             return Finding::warning("server", text, fix);
         }
         ServerAnswer::NotServing => {
-            let text = format!("{address} runs, and is not part of a quorum");
+            let text = format!("{address} is running, but is not part of a quorum");
             return Finding::warning("server", text, "start the missing servers, and check their logs");
         }
         ServerAnswer::Hanging => {
-            let text = format!("{address} takes connections and doesn't answer");
-            let fix = "look into its log, restart it, or take it out of the connection string (--zookeeper)";
+            let text = format!("{address} accepts connections but does not respond");
+            let fix = "check its log, restart it, or remove it from the connection string (--zookeeper)";
             return Finding::warning("server", text, fix);
         }
         ServerAnswer::Absent => {
-            let text = format!("{address} cannot be reached: nothing listens there, or something is between");
-            let fix = "start it, or take it out of the connection string (--zookeeper)";
+            let text = format!("{address} is unreachable: nothing is listening, or a firewall is in the way");
+            let fix = "start it, or remove it from the connection string (--zookeeper)";
             return Finding::warning("server", text, fix);
         }
     };
@@ -80,8 +80,8 @@ enum Fault {
 fn fault(release: &str) -> Option<Fault> {
     if release.contains("memkeeper") {
         return Some(Fault::Known(
-            "it keeps everything in memory and forgets it when it ends",
-            "use Apache ZooKeeper for what must stay",
+            "it keeps all data in memory and loses it on exit",
+            "use Apache ZooKeeper for data that must persist",
         ));
     }
     let number = |text: &str| {
@@ -97,14 +97,14 @@ fn fault(release: &str) -> Option<Fault> {
     match numbers {
         (3, 9, 3) => Some(Fault::Worse(
             "it may lose committed transactions (ZOOKEEPER-4925)",
-            "upgrade to 3.9.5 or newer, now",
+            "upgrade to 3.9.5 or newer urgently",
         )),
         (3, 8, 0) => Some(Fault::Known(
-            "its `sync` request may hang, and it has other known faults",
+            "its `sync` request may hang, and it has other known bugs",
             upgrade_8,
         )),
-        (3, 8, ..6) => Some(Fault::Known("it has known faults that 3.8.6 has not", upgrade_8)),
-        (3, 9, ..5) => Some(Fault::Known("it has known faults that 3.9.5 has not", upgrade_9)),
+        (3, 8, ..6) => Some(Fault::Known("it has known bugs that are fixed in 3.8.6", upgrade_8)),
+        (3, 9, ..5) => Some(Fault::Known("it has known bugs that are fixed in 3.9.5", upgrade_9)),
         (..3, ..) | (3, ..8, _) => Some(Fault::Known(
             "this release line is no longer maintained",
             upgrade_9,
@@ -122,10 +122,11 @@ pub fn session(took: Duration, asked: Duration, granted: Duration) -> Finding {
     );
     if granted < SESSION_MIN.min(asked) {
         let fix =
-            "raise maxSessionTimeout (or tickTime) in zoo.cfg: a machine that pauses longer loses its lock";
+            "raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer \
+             loses its lock";
         return Finding::warning(
             "session",
-            format!("{text}, {} s were asked", asked.as_secs_f64()),
+            format!("{text}, although {} s were requested", asked.as_secs_f64()),
             fix,
         );
     }
@@ -137,7 +138,7 @@ pub fn round_trip(median: Duration) -> Finding {
     if median > ROUND_TRIP_MAX {
         return Finding::warning(
             "round trip",
-            format!("{}: a sync in batches waits for hundreds of them", time(median)),
+            format!("{}: a batched sync needs hundreds of round trips", time(median)),
             "run treekeeper closer to the servers, and check their load",
         );
     }
@@ -150,30 +151,30 @@ pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
         return Finding::warning(
             "features",
             format!(
-                "{}: `serve` finds drift only at each rescan",
+                "{}: `serve` detects drift only at each rescan",
                 ZkError::WatchManager
             ),
             "remove zookeeper.watchManagerName from the options of every server",
         );
     }
     let absent: Vec<&str> = [
-        (multi_read, "many reads in one request"),
-        (watches == PersistentWatches::Supported, "watches that last"),
+        (multi_read, "multi-reads"),
+        (watches == PersistentWatches::Supported, "persistent watches"),
     ]
     .iter()
     .filter(|(has, _)| !has)
     .map(|(_, what)| *what)
     .collect();
     if absent.is_empty() {
-        return Finding::ok("features", "many reads in one request, watches that last");
+        return Finding::ok("features", "multi-reads, persistent watches");
     }
     Finding::warning(
         "features",
         format!(
-            "the server does not know {}: reading takes longer",
+            "the server does not support {}, so reading is slower",
             absent.join(" and ")
         ),
-        "upgrade ZooKeeper: 3.6 and newer know both",
+        "upgrade ZooKeeper: 3.6 and newer support both",
     )
 }
 
@@ -182,11 +183,11 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>) -> Finding {
     match taken {
         Ok(true) => Finding::ok(
             "request size",
-            format!("{bytes} bytes, the largest transaction, get through"),
+            format!("the server accepts {bytes} bytes, the size of the largest transaction"),
         ),
         Ok(false) => Finding::fail(
             "request size",
-            format!("the server drops a request of {bytes} bytes, which a transaction may have"),
+            format!("the server drops requests of {bytes} bytes, the size of the largest transaction"),
             "lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server",
         ),
         Err(error) => Finding::warning(
@@ -204,12 +205,13 @@ pub fn clock(newest_ms: Option<i64>, now_ms: i64) -> Finding {
         Some(ahead) if ahead > CLOCK_MAX_MS => Finding::warning(
             "clock",
             format!(
-                "this machine's is at least {} s behind the servers'",
+                "this machine's clock is at least {} s behind the servers",
                 ahead / 1_000
             ),
-            "set both by NTP: no decision depends on it, but the times in status and history are wrong",
+            "synchronize both with NTP; no decision depends on the clock, but status and \
+             history show wrong times",
         ),
-        _ => Finding::ok("clock", "no write that can be seen is from the future"),
+        _ => Finding::ok("clock", "no znode has a timestamp in the future"),
     }
 }
 
@@ -243,24 +245,24 @@ mod tests {
             };
             line(server("zk1:2181", &ServerAnswer::Facts(facts), false))
         };
-        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): it may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer, now");
-        insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): its `sync` request may hang, and it has other known faults | upgrade to 3.8.6 or newer");
-        insta::assert_snapshot!(said("3.8.5-x"), @"Warning: zk1:2181 runs 3.8.5-x (leader): it has known faults that 3.8.6 has not | upgrade to 3.8.6 or newer");
-        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): it has known faults that 3.9.5 has not | upgrade to 3.9.5 or newer");
+        insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): it may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer urgently");
+        insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): its `sync` request may hang, and it has other known bugs | upgrade to 3.8.6 or newer");
+        insta::assert_snapshot!(said("3.8.5-x"), @"Warning: zk1:2181 runs 3.8.5-x (leader): it has known bugs that are fixed in 3.8.6 | upgrade to 3.8.6 or newer");
+        insta::assert_snapshot!(said("3.9.4"), @"Warning: zk1:2181 runs 3.9.4 (leader): it has known bugs that are fixed in 3.9.5 | upgrade to 3.9.5 or newer");
         insta::assert_snapshot!(said("3.7.2"), @"Warning: zk1:2181 runs 3.7.2 (leader): this release line is no longer maintained | upgrade to 3.9.5 or newer");
         insta::assert_snapshot!(said("3.8.6"), @"Ok: zk1:2181 runs 3.8.6 (leader)");
         insta::assert_snapshot!(said("3.9.5-y"), @"Ok: zk1:2181 runs 3.9.5-y (leader)");
         insta::assert_snapshot!(said("3.10.0"), @"Ok: zk1:2181 runs 3.10.0 (leader)");
         insta::assert_snapshot!(said("4.0.0"), @"Ok: zk1:2181 runs 4.0.0 (leader)");
         insta::assert_snapshot!(said("what"), @"Ok: zk1:2181 runs what (leader)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false)), @"Warning: zk1:2181 does not report its release (srvr) | allow the word in its zoo.cfg: 4lw.commands.whitelist=srvr (`cons` too lets `lock show` print addresses)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false)), @"Warning: zk1:2181 cannot be reached: nothing listens there, or something is between | start it, or take it out of the connection string (--zookeeper)");
-        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true)), @"Warning: zk1:2281 does not report its release (srvr) | ask it beside TLS: `zkServer.sh version` on its machine");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false)), @"Warning: zk1:2181 does not report its version (srvr) | add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also prints addresses)");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false)), @"Warning: zk1:2181 is unreachable: nothing is listening, or a firewall is in the way | start it, or remove it from the connection string (--zookeeper)");
+        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true)), @"Warning: zk1:2281 does not report its version (srvr) | the version cannot be queried over TLS: run `zkServer.sh version` on the server");
     }
 
     #[test]
     fn an_old_git_fails() {
-        insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 does not know every option that is used | install git 2.31 or newer");
+        insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 lacks options that treekeeper uses | install git 2.31 or newer");
         assert_eq!(git("2.31.0").level, Level::Ok);
         assert_eq!(git("2.39.5 (Apple Git-154)").level, Level::Ok);
         assert_eq!(git("3.0").level, Level::Ok);
@@ -270,15 +272,15 @@ mod tests {
     fn times_and_sizes_are_judged() {
         let seconds = Duration::from_secs;
         insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20))), @"Ok: opened in less than 1 ms, times out after 20 s");
-        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, 20 s were asked | raise maxSessionTimeout (or tickTime) in zoo.cfg: a machine that pauses longer loses its lock");
+        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, 20 s were asked | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
         insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
-        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a sync in batches waits for hundreds of them | run treekeeper closer to the servers, and check their load");
-        insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: many reads in one request, watches that last");
-        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not know many reads in one request and watches that last: reading takes longer | upgrade ZooKeeper: 3.6 and newer know both");
-        insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops a request of 524288 bytes, which a transaction may have | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
+        insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check their load");
+        insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
+        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support many reads in one request and watches that last, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
+        insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
         insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
-        insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's is at least 60 s behind the servers' | set both by NTP: no decision depends on it, but the times in status and history are wrong");
-        insta::assert_snapshot!(line(clock(Some(9_000), 10_000)), @"Ok: no write that can be seen is from the future");
-        insta::assert_snapshot!(line(clock(None, 10_000)), @"Ok: no write that can be seen is from the future");
+        insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers | synchronize both with NTP; no decision depends on the clock, but status and history show wrong times");
+        insta::assert_snapshot!(line(clock(Some(9_000), 10_000)), @"Ok: no znode has a timestamp in the future");
+        insta::assert_snapshot!(line(clock(None, 10_000)), @"Ok: no znode has a timestamp in the future");
     }
 }

@@ -33,13 +33,14 @@ const ENDING_MAX: Duration = Duration::from_secs(30);
 /// Files of [[agent.file]] are also repaired between deploys. SIGHUP makes the agent read its configuration again.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
-    /// Deploy what is to be deployed now, and exit
+    /// Deploy the current version if necessary, and exit
     #[arg(long)]
     once: bool,
     /// Check the configuration, the commands and the templates, and exit
     #[arg(long)]
     check: bool,
-    /// Show what would be written and run now, and exit; a running agent is not disturbed
+    /// Show the files that would be written and the commands that would run, and exit; a running agent is not
+    /// affected
     #[arg(long, conflicts_with_all = ["once", "check"])]
     dry_run: bool,
     #[command(flatten)]
@@ -98,7 +99,8 @@ async fn reload<T>(
         let read = read.and_then(|settings| agent::check(&settings).map(|()| settings));
         if let Err(problem) = &read {
             say::warning(&format!(
-                "the configuration cannot be used, so the previous one stays: {problem}"
+                "the new configuration is invalid, so the previous one remains in effect: \
+                 {problem}"
             ));
         }
         let _ = reloaded.send(read.ok()).await;
@@ -111,7 +113,7 @@ fn as_text(preview: &Preview) -> String {
     let line = |what: &str, text: &str| format!("{what:<14}{}\n", printable(text));
     let runs = preview.runs.as_deref().unwrap_or("nothing yet");
     let mut text = line(&preview.host, &format!("runs {runs}"));
-    let why = preview.held.unwrap_or("that is what it should run");
+    let why = preview.held.unwrap_or("it is up to date");
     text += &line(
         "would deploy",
         &preview

@@ -22,10 +22,9 @@ use crate::cli::plan_view::View;
 use crate::cli::{ending, say};
 use crate::zk::SessionOptions;
 
-const EXAMPLES: &str = "\
-Examples:
-  treekeeper plan --out plan.json      make it; people read it
-  treekeeper apply plan.json           apply exactly that, or nothing";
+const EXAMPLES: &str = "Examples:
+  treekeeper plan --out plan.json      save a plan for review
+  treekeeper apply plan.json           apply exactly that plan, or nothing";
 
 /// Apply a plan that `plan --out` saved
 ///
@@ -37,20 +36,20 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ApplyArgs {
-    /// The file that `plan --out` wrote
+    /// Plan file written by `plan --out`
     file: PathBuf,
-    /// Override ALL STOP and hosts that have not converged; never overrides the lock, the delete budget,
-    /// history or a stale plan
+    /// Override ALL STOP and unconverged hosts; never overrides the lock, the delete limit, the history check or a
+    /// stale plan
     #[arg(short, long)]
     force: bool,
     #[command(flatten)]
     on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
-    /// Allow the plan to delete up to N znodes, this once
+    /// Allow this plan to delete up to N znodes
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
-    /// Allow a commit that does not descend from the deployed one, this once
+    /// Allow a commit that does not descend from the deployed one
     #[arg(long)]
     allow_rewind: bool,
     /// Take over a tree that was managed with another repository, --path, --overlay or lock style
@@ -99,9 +98,9 @@ fn apply_here(global: &Global, options: &ApplyArgs, overrides: &Overrides) -> Re
     {
         let saved = saved.options.on_drift.into_str();
         return Err(Problem::usage(format!(
-            "the plan was made with --on-drift {saved}, which chose its operations"
+            "the plan was created with --on-drift {saved}, which determined its operations"
         ))
-        .with_hint("leave out --on-drift, or pass it to `treekeeper plan --out FILE`"));
+        .with_hint("omit --on-drift, or pass it to `treekeeper plan --out FILE`"));
     }
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;

@@ -46,7 +46,7 @@ pub fn run(global: &Global, options: &AuditArgs) -> Result<Exit, Problem> {
     if global.json {
         print_ok(&log)?;
     } else if log.entries.is_empty() {
-        say::say("No action is recorded yet.");
+        say::say("No actions recorded yet.");
     } else {
         print_folded(&log.entries.iter().map(AuditEntry::text).collect::<String>())?;
     }

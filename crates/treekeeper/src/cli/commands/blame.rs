@@ -14,18 +14,18 @@ use crate::cli::server::ServerArgs;
 use crate::cli::stdout::print_bytes;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper blame /crm                where the znode is written, and each of its properties
-  treekeeper blame /crm threads        which commit wrote the line of the property, and what it overrides";
+  treekeeper blame /crm                show where the znode and its properties are defined
+  treekeeper blame /crm threads        show the commit that set a property, and the values it overrides";
 
 /// Show the file, line and commit behind a znode
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct BlameArgs {
-    /// The znode
+    /// Path of the znode
     // Named differently from the global `--path`, a directory in the repository.
     #[arg(value_name = "PATH")]
     znode: String,
-    /// One property
+    /// Show only this property
     key: Option<String>,
     /// Use the files of this commit, tag or branch instead of the deployed commit
     #[arg(long, value_name = "REV")]

@@ -27,10 +27,10 @@ use crate::cli::{ending, reply, say};
 use crate::git;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper capture                  all drift
-  treekeeper capture /configs/shop    the drift of one subtree
+  treekeeper capture                  capture all drift
+  treekeeper capture /configs/shop    capture the drift of one subtree
 
-Exit codes: 0 the working copy has all of the drift, 1 some of it is not captured, or an error.";
+Exit codes: 0 all drift was captured, 1 some drift was not captured, or an error.";
 
 /// Copy drift into a clone, so that you can commit it
 ///
@@ -40,11 +40,11 @@ Exit codes: 0 the working copy has all of the drift, 1 some of it is not capture
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct CaptureArgs {
-    /// Only these subtrees
+    /// Capture only these subtrees
     // The global `--path` already has the id `path`.
     #[arg(id = "subtrees", value_name = "PATH", default_value = "/")]
     paths: Vec<String>,
-    /// Show what would be captured, and write no file
+    /// Show what would be captured, without writing files
     #[arg(short = 'n', long)]
     dry_run: bool,
 }
@@ -128,12 +128,12 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
     say::lines(&report.warnings());
     if !is_complete {
         let message = format!(
-            "the drift of {} is not captured",
+            "the drift of {} was not captured",
             counted(report.skipped.len(), "znode")
         );
         let problem = Problem::error(message).with_code(Code::CAPTURE_INCOMPLETE);
         say::problem(
-            &problem.with_hint("`treekeeper diff` shows it; edit the files by hand, or let a sync revert it"),
+            &problem.with_hint("`treekeeper diff` shows it; edit the files manually, or let a sync revert it"),
         );
         return Ok(Exit::Error);
     }

@@ -11,7 +11,7 @@ use crate::cli::reply::print_script;
 /// Print a completion script for a shell
 #[derive(Debug, Args)]
 pub struct CompletionsArgs {
-    /// The shell
+    /// Shell to generate the script for
     shell: Shell,
 }
 

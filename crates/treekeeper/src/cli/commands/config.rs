@@ -28,18 +28,17 @@ pub struct ConfigArgs {
 /// The commands of `config`.
 #[derive(Debug, Subcommand)]
 enum ConfigCommand {
-    /// Show every key with its value and origin: flag, environment variable, which file, or default
+    /// Show each key with its value and source: flag, environment variable, file or default
     ///
-    /// The output is itself a valid configuration file. Secrets are not in it: `[auth]` only names where they
-    /// are kept.
+    /// The output is a valid machine configuration. It contains no secrets, only references to them.
     Show,
-    /// Check the complete configuration: files, environment, and the secrets and certificates that they name
+    /// Validate the machine configuration, the environment, and the secrets and certificates that they refer to
     ///
-    /// Nothing is connected. Every part that can't be used is reported; exit code 1 then.
+    /// It connects to nothing. It reports every problem, and exits with 1 if there are any.
     Check,
-    /// Print a configuration file with every key, its default and what it is for, all as comments
+    /// Print a commented machine configuration with every key and its default
     Example,
-    /// Print the JSON Schema of the configuration file, for editors
+    /// Print the JSON Schema of the machine configuration, for editors
     Schema,
 }
 
@@ -75,7 +74,7 @@ fn check(global: &Global) -> Result<Exit, Problem> {
             .map(String::as_str)
             .collect();
         let from = match read.is_empty() {
-            true => "nothing is set, every key has its default".to_owned(),
+            true => "nothing is set, so every key has its default".to_owned(),
             false => printable(&read.join(", ")).into_owned(),
         };
         say::say(&format!("The configuration is ok: {from}."));
@@ -99,7 +98,7 @@ const VALUE_WIDTH_MAX: usize = 48;
 fn as_text(report: &ConfigReport) -> String {
     let mut text = String::new();
     for file in &report.files {
-        let read = if file.read { "read" } else { "not there" };
+        let read = if file.read { "read" } else { "not found" };
         text.push_str(&format!("# {}: {read}\n", printable(&file.path)));
     }
     let lines: Vec<(String, String)> = report.values.iter().map(line).collect();

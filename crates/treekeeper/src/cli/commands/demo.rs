@@ -34,10 +34,10 @@ use crate::cli::say;
 /// in it must be absolute.
 #[derive(Debug, Args)]
 pub struct DemoArgs {
-    /// Keep the server and the repository at the end, until Ctrl-C
+    /// Keep the server and the repository running at the end, until Ctrl-C
     #[arg(long)]
     keep: bool,
-    /// Don't pause between the steps; without a terminal there are no pauses anyway
+    /// Do not pause between steps; without a terminal, the demo never pauses
     #[arg(long)]
     fast: bool,
 }
@@ -70,7 +70,7 @@ impl From<Problem> for Stop {
 /// Runs the demo, and leaves nothing behind.
 pub fn run(global: &Global, options: &DemoArgs) -> Result<Exit, Problem> {
     if global.json {
-        return Err(Problem::usage("the demo is for people, and has no JSON"));
+        return Err(Problem::usage("the demo has no JSON output"));
     }
     // Must precede everything that needs cleanup.
     let interrupts = Interrupts::listen_with_hangup()?;
@@ -92,7 +92,7 @@ pub fn run(global: &Global, options: &DemoArgs) -> Result<Exit, Problem> {
         Ok(()) => struck.map(|()| Exit::Done),
         Err(Stop::Interrupted(exit)) => {
             struck?;
-            say::say("The demo was interrupted; what it had made is removed.");
+            say::say("The demo was interrupted, and has cleaned up.");
             Ok(exit)
         }
         Err(Stop::Failed(problem)) => {
@@ -120,9 +120,9 @@ fn run_story(
     interrupts: &Interrupts,
     company: &mut Company,
 ) -> Result<(), Stop> {
-    screen.sentence("treekeeper keeps a ZooKeeper tree equal to files in git.");
+    screen.sentence("treekeeper keeps a ZooKeeper tree in sync with files in git.");
     screen.sentence(&format!("This demo runs on {}.", stage.place()));
-    screen.sentence("Its git repository is new, and both go at the end.");
+    screen.sentence("It uses a temporary git repository, and cleans up at the end.");
     let chapters = STORY.iter().filter(|chapter| chapter.is_possible());
     for (index, chapter) in chapters.enumerate() {
         screen.chapter(index + 1, chapter.title, chapter.why)?;
@@ -152,7 +152,7 @@ fn perform(
                 None => None,
             };
             let Some(line) = said else {
-                let text = format!("the demo's daemon never said {words:?}");
+                let text = format!("the demo's daemon never printed {words:?}");
                 return Err(Stop::Failed(Problem::error(text)));
             };
             screen.output(&line, Show::All, 0)?;
@@ -192,7 +192,7 @@ fn wait_for(sight: Sight, stage: &Stage, interrupts: &Interrupts) -> Result<(), 
     let begun = Instant::now();
     while !sight.is_in(&stage.cluster()?) {
         if begun.elapsed() > HOSTS_TIME_MAX {
-            let text = "the demo's hosts don't do what they should";
+            let text = "the demo's hosts did not reach the expected state";
             return Err(Stop::Failed(Problem::error(text)));
         }
         interrupts.pause(LOOK)?;
@@ -222,20 +222,20 @@ fn next_steps(screen: &Screen) {
     ] {
         screen.sentence(&format!("  {command:<36}{what}"));
     }
-    screen.sentence("README.md says how to install it and where to read on.");
+    screen.sentence("See README.md for installation and the manual.");
 }
 
 fn keep(screen: &Screen, stage: &Stage, interrupts: &Interrupts) -> Result<(), Stop> {
     #[cfg(feature = "serve")]
     let _dashboard = open(screen, stage)?;
-    screen.sentence("\nServer and repository stay until Ctrl-C. In another terminal:");
+    screen.sentence("\nThe server and the repository remain until Ctrl-C. In another terminal:");
     screen.sentence(&format!("  cd {}", stage.repository().display()));
     screen.sentence(&format!("  alias treekeeper={}", shell_word(&stage.command())));
     screen.sentence(&format!(
         "Then edit {TREE_FILE}, commit, `treekeeper plan`, `treekeeper sync --force`."
     ));
     interrupts.wait();
-    screen.sentence("Server and repository are removed.");
+    screen.sentence("Removed the server and the repository.");
     Ok(())
 }
 
@@ -245,6 +245,6 @@ fn open(screen: &Screen, stage: &Stage) -> Result<Dashboard, Problem> {
     let dashboard = Dashboard::open(stage)?;
     screen.sentence(&format!("\nThe dashboard: {}", dashboard.address));
     screen.sentence(&format!("Sign in with the token {}", dashboard.token));
-    screen.sentence("It shows a host in every state, a change by hand, and a commit that waits for hosts.");
+    screen.sentence("It shows a host in every state, some drift, and a commit that is waiting for hosts.");
     Ok(dashboard)
 }

@@ -43,14 +43,13 @@ pub struct DevServerArgs {
     /// Address to listen on; port 0 picks a free one
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:2181")]
     listen: String,
-    /// Start with the tree of the tree files (*.zk, *.zkx) directly in this directory, merged as a sync would
+    /// Load the tree files (*.zk, *.zkx) in this directory at startup, merged as in a sync
     #[arg(long, value_name = "DIR")]
     import: Option<PathBuf>,
-    /// Server to behave as [default: zookeeper]
+    /// Server to emulate [default: zookeeper]
     #[arg(long, value_enum, default_value_t, hide_default_value = true)]
     dialect: DialectArg,
-    /// Allow --listen to name an address that other machines can reach; anyone there can read and write
-    /// everything
+    /// Allow --listen on an address that other machines can reach; the server has no access control
     #[arg(long)]
     allow_remote: bool,
 }
@@ -100,9 +99,9 @@ pub fn run(global: &Global, options: &DevServerArgs) -> Result<Exit, Problem> {
     let listen = address(&options.listen)?;
     if !listen.ip().is_loopback() && !options.allow_remote {
         return Err(Problem::usage(format!(
-            "other machines can reach {listen}, and this server lets everybody read and write everything"
+            "other machines can reach {listen}, and this server has no access control"
         ))
-        .with_hint("listen at 127.0.0.1, or add --allow-remote in a network that you trust"));
+        .with_hint("listen on 127.0.0.1, or add --allow-remote on a trusted network"));
     }
     let seed = match &options.import {
         Some(directory) => match read(global, &global.settings()?, directory, options.dialect)? {
@@ -152,8 +151,8 @@ fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Proble
         ..ServerOptions::default()
     };
     let mut server = Server::start_with(seed.database, options).map_err(|error| {
-        Problem::error(format!("cannot listen at {listen}: {error}"))
-            .with_hint("`--listen 127.0.0.1:0` takes a free port and prints it")
+        Problem::error(format!("cannot listen on {listen}: {error}"))
+            .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
     })?;
     if let Some(said) = seed.said.filter(|_| !global.quiet) {
         say::say(&said);
@@ -180,11 +179,11 @@ fn now() -> Millis {
 /// Resolves `HOST:PORT`.
 fn address(text: &str) -> Result<SocketAddr, Problem> {
     let wrong = |why: String| {
-        Problem::usage(format!("cannot listen at {}: {why}", quoted(text)))
-            .with_hint("give an address and a port, such as 127.0.0.1:2181 or [::1]:0")
+        Problem::usage(format!("cannot listen on {}: {why}", quoted(text)))
+            .with_hint("use an address and a port, such as 127.0.0.1:2181 or [::1]:0")
     };
     let mut found = text.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
-    found.next().ok_or_else(|| wrong("it has no address".to_owned()))
+    found.next().ok_or_else(|| wrong("the name does not resolve".to_owned()))
 }
 
 /// Imports a tree into an empty database, without the wire protocol: no client sees a partial tree, and no

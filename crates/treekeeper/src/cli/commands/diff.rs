@@ -23,7 +23,7 @@ use crate::cli::{ending, say};
 /// The output is the plan that would repair it: + is missing, ~ was changed, - is extra.
 #[derive(Debug, Args)]
 pub struct DiffArgs {
-    /// Only this subtree
+    /// Compare only this subtree
     // The global `--path` already has the id `path`.
     #[arg(
         id = "subtree",
@@ -35,7 +35,7 @@ pub struct DiffArgs {
     /// Exit with 2 if anything differs
     #[arg(long)]
     exit_code: bool,
-    /// How to show it [default: text]
+    /// Output format [default: text]
     #[arg(long, value_name = "FORMAT", conflicts_with = "server")]
     format: Option<PlanFormatArg>,
     /// Show long values in full
@@ -90,8 +90,8 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
     view.print(&receipt, &redaction)?;
     if !plan.is_empty() && !global.quiet {
         say::hint(&format!(
-            "this is what makes the live tree as {deployed:.12} has it; `treekeeper sync --repair --revision \
-             {deployed:.12}` does it"
+            "these changes would revert the live tree to {deployed:.12}; apply them with \
+             `treekeeper sync --repair --revision {deployed:.12}`"
         ));
     }
     Ok(if options.exit_code && !plan.is_empty() {

@@ -15,10 +15,10 @@ use crate::cli::reply::print_ok;
 use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper explain TK0104            what a diagnostic means, and how to fix it
-  treekeeper explain delete budget     what a refusal means, and who lifts it
-  treekeeper explain exit 3            what an exit code means, and the refusals that end with it
-  treekeeper explain                   one line for each code";
+  treekeeper explain TK0104            explain a diagnostic and how to fix it
+  treekeeper explain delete budget     explain a blocker and how to clear it
+  treekeeper explain exit 3            explain an exit code and list its causes
+  treekeeper explain                   list all codes";
 
 /// Explain an error code, such as TK0104
 ///
@@ -26,8 +26,7 @@ const EXAMPLES: &str = "Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {
-    /// The code, the name or an exit code; the words of a name may be separate arguments [default: list them
-    /// all]
+    /// Diagnostic code, name or exit code; the words of a name may be separate arguments [default: list all]
     #[arg(value_name = "CODE")]
     code: Vec<String>,
 }
@@ -67,7 +66,7 @@ fn list(json: bool) -> Result<(), Problem> {
 }
 
 fn unknown(wanted: &str) -> Problem {
-    let problem = Problem::usage(format!("there is no code or name `{}`", printable(wanted)));
+    let problem = Problem::usage(format!("unknown code or name `{}`", printable(wanted)));
     let similar: Vec<String> = explain::similar_to(wanted)
         .iter()
         .map(|entry| format!("`treekeeper explain {}` ({})", entry.code, entry.name))
@@ -75,7 +74,7 @@ fn unknown(wanted: &str) -> Problem {
     problem.with_hint(match similar.as_slice() {
         [] => "`treekeeper explain` lists them all".to_owned(),
         some => format!(
-            "perhaps {}; `treekeeper explain` lists them all",
+            "did you mean {}? `treekeeper explain` lists them all",
             some.join(" or ")
         ),
     })

@@ -37,10 +37,10 @@ const LEFT_OUT_SHOWN_MAX: usize = 100;
 const USED_SHOWN_MAX: usize = 5;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper export /crm -o crm.zk                                  a tree of properties
-  treekeeper export --layout files --mount /configs solr            texts and bytes, such as Solr's, in a repository
+  treekeeper export /crm -o crm.zk                          export properties as a tree file
+  treekeeper export --layout files --mount /configs solr    export Solr's configsets as plain files
 
-After a commit of what is exported, the plan is empty.";
+After you commit an export, the plan is empty.";
 
 /// What only a tree file has.
 const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "output", "snapshot"];
@@ -49,33 +49,34 @@ const NOT_IN_A_LAYOUT: [&str; 6] = ["ephemeral", "name", "python2", "all", "outp
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExportArgs {
-    /// The znode to export
+    /// Path of the znode to export
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH", default_value = "/")]
     path: String,
-    /// Where --layout writes: a new directory, or a new file
+    /// New directory or file for --layout
     // clap does not ask for what another option rules out, so that those are named here too.
     #[arg(value_name = "DIR|FILE", requires = "layout", conflicts_with_all = NOT_IN_A_LAYOUT)]
     directory: Option<PathBuf>,
-    /// Write what a sync can mount, in place of a tree file
+    /// Write files that can be mounted, instead of a tree file
     #[arg(long, value_name = "LAYOUT", value_parser = choice::<Layout>(), requires = "directory", conflicts_with_all = NOT_IN_A_LAYOUT)]
     layout: Option<Layout>,
-    /// Also mount the files in treekeeper.toml of the working directory, so that a sync makes the same znodes of them
+    /// Also add a [[mount]] to the repository file in the working directory, so that a sync recreates the same
+    /// znodes
     #[arg(long, requires = "layout", conflicts_with_all = NOT_IN_A_LAYOUT)]
     mount: bool,
     /// Include ephemeral znodes
     #[arg(short, long)]
     ephemeral: bool,
-    /// Write this name instead of the top znode's
+    /// Rename the top znode in the output
     #[arg(long)]
     name: Option<String>,
-    /// Write values as the original does: u'...' and 3L, and znodes without data as znodes without properties
+    /// Write values in Python 2 notation (u'...' and 3L), and empty znodes as znodes without properties
     #[arg(long)]
     python2: bool,
     /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
     #[arg(long, hide = true, conflicts_with = "python2")]
     plain: bool,
-    /// Write nothing unless a tree file can hold all of it
+    /// Write nothing if any znode cannot be exported
     #[arg(long)]
     strict: bool,
     /// Include /zookeeper and /treekeeper
@@ -84,13 +85,12 @@ pub struct ExportArgs {
     /// Write to this file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Write long texts, and bytes that are no text, into files of this new directory, which the tree file names:
-    /// `schema = @"DIR/..."`
+    /// Write long text and binary values as files in this new directory, referenced as `schema = @"DIR/..."`
     #[arg(long, value_name = "DIR", requires = "output", conflicts_with_all = ["python2", "snapshot"])]
     values: Option<PathBuf>,
-    /// Write a snapshot for `plan --against` instead, - for standard output: the managed tree, PATH's
-    /// top-level znode, hosts and state, with keyed hashes in place of secrets; the key is in the file, so
-    /// weak secrets can be guessed from it
+    /// Write a snapshot for `plan --against` instead (- for standard output). It contains the managed tree, PATH's
+    /// top-level znode, hosts and state. Secrets are replaced by keyed hashes, but the key is in the file, so weak
+    /// secrets can be guessed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["ephemeral", "name", "python2", "strict", "all", "output"])]
     snapshot: Option<PathBuf>,
 }
@@ -116,7 +116,7 @@ fn export_files(
     let path = znode_path(&options.path)?;
     if path.is_root() {
         return Err(Problem::usage(
-            "--layout is for a znode below the root, such as /configs",
+            "--layout requires a znode below the root, such as /configs",
         ));
     }
     let is_yaml = directory
@@ -158,8 +158,8 @@ fn export_files(
             .any(|(_, data)| data.windows(2).any(|pair| pair == b"\r\n"))
         {
             say::hint(&format!(
-                "some have CRLF line ends, which git may be configured to change: `echo '{}/** -text' >> .gitattributes` \
-                 keeps them",
+                "some files have CRLF line endings, which git may convert: prevent that with \
+                 `echo '{}/** -text' >> .gitattributes`",
                 printable(&shown)
             ));
         }
@@ -226,8 +226,8 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
         say::hint(&format!(
-            "no tree file may define {}: take that out, or export one top-level znode at a time, such as \
-             `treekeeper export /crm`",
+            "a tree file cannot define {}: remove that part, or export one top-level znode at a \
+             time, such as `treekeeper export /crm`",
             reserved.join(", ")
         ));
     }
@@ -238,8 +238,8 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         .collect();
     if !used.is_empty() {
         say::warning(&format!(
-            "applications write below {}: a sync from this file would undo that; leave those znodes out of the files, \
-             and protect them (`protect` of [delete])",
+            "applications write below {}, and a sync from this file would revert their changes; \
+             remove those znodes from the files, and list them in `protect` of [delete]",
             listed(&used, USED_SHOWN_MAX)
         ));
     }
@@ -255,7 +255,7 @@ fn values_directory(options: &ExportArgs) -> Result<Option<String>, Problem> {
     match files::path_below(directory, beside) {
         Some(path) => Ok(Some(path)),
         None => Err(Problem::usage(
-            "--values is for a directory beside the file of --output, or below it",
+            "--values must be a directory in or below the directory of --output",
         )),
     }
 }
@@ -270,12 +270,13 @@ fn end(is_strict: bool, left_out: &[LeftOut]) -> Result<Exit, Problem> {
     let znodes = counted(znodes, "znode");
     say::problem(
         &Problem::error(match is_strict {
-            true => format!("nothing was exported: no tree file can hold {znodes}"),
-            false => format!("the export is not complete: {znodes} left out"),
+            true => format!("nothing was exported: {znodes} cannot be written as a tree file"),
+            false => format!("the export is incomplete: {znodes} omitted"),
         })
         .with_code(Code::EXPORT_INCOMPLETE),
     );
-    say::hint("a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it");
+    say::hint("syncing this file would delete the omitted znodes, unless they are listed in `protect` \
+         of [delete]");
     Ok(Exit::Error)
 }
 
@@ -364,10 +365,10 @@ fn name_left_out(left_out: &[LeftOut]) {
             0 => String::new(),
             below => format!(", with {below} below it"),
         };
-        say::warning(&format!("{path} is left out{below}: {}", printable(&one.reason)));
+        say::warning(&format!("{path} is omitted{below}: {}", printable(&one.reason)));
     }
     if let more @ 1.. = left_out.len().saturating_sub(LEFT_OUT_SHOWN_MAX) {
-        say::warning(&format!("{} left out", counted(more, "more znode")));
+        say::warning(&format!("{} omitted", counted(more, "more znode")));
     }
 }
 
@@ -392,8 +393,8 @@ pub(crate) struct SnapshotReply {
 fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result<Exit, Problem> {
     if global.json && file == Path::new("-") {
         return Err(
-            Problem::usage("- prints the snapshot, which --json has no place for")
-                .with_hint("name a file: `treekeeper export --json --snapshot FILE`"),
+            Problem::usage("- prints the snapshot, and cannot be combined with --json")
+                .with_hint("write to a file: `treekeeper export --json --snapshot FILE`"),
         );
     }
     let settings = global.settings()?;

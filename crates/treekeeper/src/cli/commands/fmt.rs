@@ -17,11 +17,11 @@ use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
   treekeeper fmt trees                 format trees/*.zk and trees/*.zkx
-  treekeeper fmt --check trees         for CI: show what differs, write nothing, exit with 2
-  treekeeper fmt - < a.zk              for editors: from standard input to standard output
+  treekeeper fmt --check trees         for CI: show the differences and exit with 2
+  treekeeper fmt - < a.zk              for editors: format standard input to standard output
 
-A file with errors is left as it is and its errors are printed (exit code 1). Symbolic links are refused, as a commit
-that holds one is.";
+A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are rejected, as they
+are in a commit.";
 
 /// How many lines of a file `--check` shows before it only counts them.
 const SHOWN_LINES_MAX: usize = 5;
@@ -30,10 +30,10 @@ const SHOWN_LINES_MAX: usize = 5;
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct FmtArgs {
-    /// Write nothing; show what is not in canonical form, and exit with 2 if anything is not
+    /// Show the formatting changes without writing them, and exit with 2 if there are any
     #[arg(long)]
     check: bool,
-    /// Tree files, directories of them (only files directly in them), or - for standard input
+    /// Tree files, directories (not searched recursively), or - for standard input
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -51,7 +51,7 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
     let to_stdout = files.iter().any(|file| file.path.is_none());
     if to_stdout && global.json && !options.check {
         return Err(Problem::usage(
-            "- prints the formatted text, which --json has no place for",
+            "- prints the formatted text, and cannot be combined with --json",
         ));
     }
     if !options.check {
@@ -110,10 +110,10 @@ fn report(files: &[Judged], quiet: bool, check: bool, secrets: &[String]) {
         say::say(&format!("Formatted {some} of {all}."));
     } else if check && some > 0 {
         say::line(&Line::error(format!("{some} of {all} not in canonical form")));
-        say::hint("`treekeeper fmt` with the same paths puts them right");
+        say::hint("run `treekeeper fmt` with the same paths to format them");
     }
     if !wrong.is_empty() {
-        let then = "; files with errors are left as they are";
+        let then = "; files with errors are left unchanged";
         say::lines(&diagnostics::lines(&wrong, secrets, then));
     }
 }

@@ -19,13 +19,13 @@ use crate::cli::stdout::print_bytes;
 /// Print the data or one property of a znode
 #[derive(Debug, Args)]
 pub struct GetArgs {
-    /// The znode, symbolic links followed
+    /// Path of the znode; symbolic links are followed
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH")]
     path: String,
-    /// One property, property links followed
+    /// Print only this property; property links are followed
     key: Option<String>,
-    /// Print the data byte by byte
+    /// Print the raw data
     #[arg(long, conflicts_with = "key")]
     raw: bool,
 }
@@ -45,7 +45,7 @@ pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
     if options.raw {
         if global.json {
             return Err(Problem::usage(
-                "--raw prints bytes, which --json has no place for",
+                "--raw cannot be combined with --json",
             ));
         }
         let data = block_on(on_session(&connection, async |session| data(session, path).await))?;

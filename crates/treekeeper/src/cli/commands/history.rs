@@ -15,11 +15,11 @@ use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_bytes, print_with};
 use crate::cli::{reply, say};
 
-const NO_HISTORY: &str = "Nothing was deployed yet, or by no release that keeps a history.";
+const NO_HISTORY: &str = "No deployments recorded yet.";
 
 const EXAMPLES: &str = "Examples:
-  treekeeper history                   the last deployments
-  treekeeper history show 12           what number 12 changed";
+  treekeeper history                   list recent deployments
+  treekeeper history show 12           show the changes of deployment 12";
 
 /// List past deployments, heals and edits
 ///
@@ -38,14 +38,14 @@ pub struct HistoryArgs {
 /// The commands of `history`.
 #[derive(Debug, Subcommand)]
 enum HistoryCommand {
-    /// Show what one operation changed: the difference of its commit from the one before, and what it backed up
+    /// Show the changes of one operation, and the znodes that it backed up
     Show(ShowArgs),
 }
 
 /// Options of `history show`.
 #[derive(Debug, Args)]
 struct ShowArgs {
-    /// The number of the deployment, as `treekeeper history` lists it
+    /// Deployment number, as listed by `treekeeper history`
     number: u64,
     /// Show long values in full
     #[arg(long)]

@@ -23,10 +23,10 @@ use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_folded, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper hosts                     who is there, who is missing, and since when
-  treekeeper hosts drain web-3         web-3 is down for a while: syncs don't wait for it
-  treekeeper hosts drain web-3 --end   it is back
-  treekeeper hosts remove web-3        web-3 is gone for good";
+  treekeeper hosts                     list online and missing hosts
+  treekeeper hosts drain web-3         stop waiting for web-3 during maintenance
+  treekeeper hosts drain web-3 --end   put web-3 back in service
+  treekeeper hosts remove web-3        remove web-3 permanently";
 
 /// List the hosts and their versions; drain or remove one
 ///
@@ -45,18 +45,18 @@ pub struct HostsArgs {
 /// The commands of `hosts`.
 #[derive(Debug, Subcommand)]
 enum HostsCommand {
-    /// Take a host out of service: with gate = "seen" or "listed" no sync waits for it
+    /// Take a host out of service, so that syncs with gate = "seen" or "listed" do not wait for it
     Drain(DrainArgs),
-    /// Forget a host that is gone for good
+    /// Remove a host from the roster permanently
     Remove(RemoveArgs),
 }
 
 /// Options of `hosts drain`.
 #[derive(Debug, Args)]
 struct DrainArgs {
-    /// The name of the host's znode
+    /// Name of the host's znode
     host: String,
-    /// Put it back into service
+    /// Put the host back in service
     #[arg(long)]
     end: bool,
     #[command(flatten)]
@@ -66,7 +66,7 @@ struct DrainArgs {
 /// Options of `hosts remove`.
 #[derive(Debug, Args)]
 struct RemoveArgs {
-    /// The name of the host's znode
+    /// Name of the host's znode
     host: String,
     #[command(flatten)]
     action: ActionArgs,

@@ -22,20 +22,20 @@ use crate::cli::{reply, say};
 /// Each znode that the file names gets exactly the properties that it has there.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// The tree file, or - for standard input
+    /// Tree file, or - for standard input
     file: PathBuf,
-    /// The znode to import below, which must exist
+    /// Existing znode to import below
     #[arg(long, value_name = "PATH", default_value = "/")]
     at: String,
-    /// Delete the znodes that the file does not name below those that it does
+    /// Delete descendants of the imported znodes that the file does not define
     #[arg(long)]
     trim: bool,
-    /// Show the plan and change nothing
+    /// Show the plan without applying it
     #[arg(short, long)]
     dry_run: bool,
     #[command(flatten)]
     lock_wait: LockWait,
-    /// Allow the plan to delete up to N znodes, this once
+    /// Allow this plan to delete up to N znodes
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
 }

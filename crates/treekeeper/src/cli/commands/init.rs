@@ -35,7 +35,7 @@ const ROWS_MAX: usize = 40;
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct InitArgs {
-    /// Where to write the repository
+    /// Directory of the new repository
     #[arg(value_name = "DIR", default_value = ".")]
     directory: PathBuf,
     /// Manage every subtree that is found, without asking

@@ -14,9 +14,9 @@ use crate::cli::lock_wait::LockWait;
 /// TARGET is where the link leads, and SOURCE is the path of the link.
 #[derive(Debug, Args)]
 pub struct LinkArgs {
-    /// The path that the link leads to; with a trailing slash, the link's name is added to it
+    /// Target of the link; with a trailing slash, the link's name is appended
     target: String,
-    /// The path of the link: an existing znode, a slash, and the link's name
+    /// Path of the link: an existing znode, a slash, and the link's name
     source: String,
     #[command(flatten)]
     lock_wait: LockWait,

@@ -28,24 +28,24 @@ pub struct LockArgs {
 /// The commands of `lock`.
 #[derive(Debug, Subcommand)]
 enum LockCommand {
-    /// Show the lock holder and the waiters: node, session, address if the server reports it, age, data
+    /// Show the lock holder and the queue, with each entry's znode, session, address (if reported), age and data
     ///
-    /// Both locks are shown, that of zktools and that of kazoo, whichever is configured.
+    /// It shows both the zktools lock and the kazoo lock, regardless of the configuration.
     Show,
-    /// Remove exactly one lock holder or waiter
+    /// Remove one lock holder or waiter
     ///
-    /// A treekeeper that held the lock is fenced: its next transaction fails and it writes nothing more; the
-    /// next sync finishes what it left. Other syncers don't check their lock again: make sure that they have
-    /// ended, or they keep writing beside the next one.
+    /// If treekeeper held the lock, it is fenced: its next transaction fails, it writes nothing more, and the next
+    /// sync finishes its work. Other tools do not recheck their lock and may keep writing, so make sure that they
+    /// have exited.
     ///
-    /// The node of a client that died is removed by ZooKeeper when its session ends.
+    /// ZooKeeper removes the entry of a dead client automatically when its session expires.
     Break(BreakArgs),
 }
 
 /// Options of `lock break`.
 #[derive(Debug, Args)]
 struct BreakArgs {
-    /// The node as `lock show` prints it: its path, or only its name
+    /// Path or name of the entry, as printed by `lock show`
     node: String,
     #[command(flatten)]
     why: Reason,

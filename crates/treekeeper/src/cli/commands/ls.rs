@@ -18,7 +18,7 @@ use crate::cli::stdout::print_bytes;
 /// List the children of a znode
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// The znode
+    /// Path of the znode
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH", default_value = "/")]
     path: String,

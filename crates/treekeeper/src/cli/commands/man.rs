@@ -18,14 +18,14 @@ use crate::cli::stdout::cannot_print;
 use crate::cli::{config_pages, say};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper man | man -l -            read the page of the program
-  treekeeper man pages                 write a page for each command, and treekeeper.toml(5), into pages";
+  treekeeper man | man -l -            read the main page
+  treekeeper man pages                 write a page for each command, and treekeeper.toml(5), into pages/";
 
 /// Write the manual pages
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ManArgs {
-    /// Directory to write the pages to, one per command [default: print the page of the program]
+    /// Directory for the pages, one per command [default: print the main page]
     #[arg(value_name = "DIR")]
     directory: Option<PathBuf>,
 }

@@ -27,16 +27,16 @@ use crate::zk;
 /// monitors.
 #[derive(Debug, Args)]
 pub struct MonitorArgs {
-    /// Judge all hosts, not only this one
+    /// Check all hosts, not only this one
     #[arg(long)]
     cluster: bool,
-    /// How long a deploy may take without a warning
+    /// Warn if a deploy takes longer than this
     #[arg(short, long, value_name = "DURATION", default_value = "200", value_parser = duration::parse)]
     warning: Duration,
-    /// How long it may take until that is critical
+    /// Report critical if a deploy takes longer than this
     #[arg(short = 'e', long, value_name = "DURATION", default_value = "600", value_parser = duration::parse)]
     critical: Duration,
-    /// Begin with OK, WARNING or CRITICAL, and end with performance data, as plugins of Nagios do
+    /// Use the Nagios plugin format: start with OK, WARNING or CRITICAL, and end with performance data
     #[arg(long)]
     nagios: bool,
     #[command(flatten)]

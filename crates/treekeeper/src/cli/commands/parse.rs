@@ -18,7 +18,7 @@ use crate::cli::{reply, say};
 /// Print a tree file as JSON
 #[derive(Debug, Args)]
 pub struct ParseArgs {
-    /// The tree file, or - for standard input
+    /// Tree file, or - for standard input
     file: PathBuf,
 }
 

@@ -15,12 +15,11 @@ use crate::cli::global::Global;
 use crate::cli::intervene::intervene;
 use crate::cli::server::ServerArgs;
 
-const EXAMPLES: &str = "\
-Examples:
-  treekeeper pause                             the hosts hold until the next sync
-  treekeeper pause --sync --until 2h           no daemon deploys a new commit for two hours
-  treekeeper pause --heal /app --until 30m     no daemon reverts changes of /app for half an hour
-  treekeeper resume --sync                     ends the pause of syncs now";
+const EXAMPLES: &str = "Examples:
+  treekeeper pause                             pause host deploys until the next sync
+  treekeeper pause --sync --until 2h           pause automatic syncs for two hours
+  treekeeper pause --heal /app --until 30m     pause self-healing of /app for half an hour
+  treekeeper resume --sync                     resume automatic syncs now";
 
 /// Hold host deploys, automatic syncs or self-healing
 ///
@@ -31,13 +30,13 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct PauseArgs {
-    /// Hold new commits: daemons plan them, and deploy none
+    /// Pause automatic syncs: daemons plan new commits, but do not deploy them
     #[arg(long, requires = "until", conflicts_with = "heal")]
     sync: bool,
-    /// Hold the healing of this znode and those below it [default: of all]
+    /// Pause self-healing of this znode and its descendants [default: all znodes]
     #[arg(long, value_name = "PATH", num_args = 0..=1, requires = "until")]
     heal: Option<Option<String>>,
-    /// When the pause ends: a time such as 2026-01-02T18:00Z, or a duration such as 2h
+    /// When the pause expires: a time such as 2026-01-02T18:00Z, or a duration such as 2h
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     #[command(flatten)]
@@ -67,8 +66,8 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         },
         (Some(until), None, true) => Hold::Sync { until },
         (Some(_), None, false) => {
-            return Err(Problem::usage("what is to be held until then?")
-                .with_hint("add --sync or --heal; the hosts are held until the next sync"));
+            return Err(Problem::usage("--until requires --sync or --heal")
+                .with_hint("add --sync or --heal; a pause of the hosts always lasts until the next sync"));
         }
     };
     action.pause(global, server, hold)

@@ -24,44 +24,41 @@ use crate::cli::{ending, say};
 use crate::engine::run_against;
 use crate::zk::SessionOptions;
 
-const EXAMPLES: &str = "\
-Examples:
-  treekeeper plan                      what a sync would do now
+const EXAMPLES: &str = "Examples:
+  treekeeper plan                      preview the next sync
   treekeeper plan --worktree           include the edits that you have not committed
-  treekeeper plan --check              ask the server, too, whether it would accept it
-  treekeeper plan --out plan.json      keep it, to be applied later: treekeeper apply plan.json";
+  treekeeper plan --check              also check that the server would accept it
+  treekeeper plan --out plan.json      save it for `treekeeper apply plan.json`";
 
 /// Preview the changes that a sync would make
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("on_drift", |it| it.conflicts_with("server")))]
 pub struct PlanArgs {
-    /// Save the plan to this file, for `treekeeper apply FILE`; it has keyed hashes in place of secrets; the
-    /// key is in the file, so weak secrets can be guessed from it
+    /// Save the plan to this file, for `treekeeper apply FILE`. Secrets are replaced by keyed hashes, but the key
+    /// is in the file, so weak secrets can be guessed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["against", "server"])]
     out: Option<PathBuf>,
-    /// Ask the server whether it would accept the plan, with transactions that cannot be applied, and exit as
-    /// a sync would; the lock is not taken
+    /// Check that the server would accept the plan, without writing or taking the lock, and exit as a sync would
     #[arg(long, conflicts_with_all = ["against", "server"])]
     check: bool,
     /// Exit with 2 if anything would change
     #[arg(long)]
     exit_code: bool,
-    /// Plan this commit, tag or branch instead of the branch's tip
+    /// Plan this commit, tag or branch instead of the newest commit of the branch
     #[arg(long, value_name = "REV", conflicts_with = "server")]
     revision: Option<String>,
     /// Plan the files as they are on disk, committed or not, except those that git ignores
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".", conflicts_with_all = ["out", "revision", "server"])]
     worktree: Option<PathBuf>,
-    /// Also delete top-level znodes that earlier commits defined and this one doesn't
+    /// Also delete top-level znodes that earlier commits defined and this one does not
     #[arg(long, conflicts_with = "server")]
     prune_roots: bool,
     #[command(flatten)]
     on_drift: OnDriftArgs,
-    /// How to show it [default: text]
+    /// Output format [default: text]
     #[arg(long, value_name = "FORMAT", conflicts_with = "server")]
     format: Option<PlanFormatArg>,
-    /// Plan against a snapshot of `export --snapshot` instead of the live tree; - is standard input. Needs no
-    /// ZooKeeper
+    /// Plan against a snapshot from `export --snapshot` (- for standard input), without connecting to ZooKeeper
     #[arg(long, value_name = "FILE", conflicts_with = "server")]
     against: Option<PathBuf>,
     /// Show long values in full
@@ -176,7 +173,7 @@ fn report(
     }
     if let (Some(against), false) = (view.against, global.quiet) {
         say::say(&format!(
-            "Planned over {}, by {}.",
+            "Planned against {}, by {}.",
             against.reported(),
             against.by
         ));
@@ -209,7 +206,7 @@ fn report(
         say::lines(summary::needs_repair(receipt).as_slice());
     }
     if receipt.altered_by_hand {
-        say::warning("the version has been altered by hand since the last sync");
+        say::warning("the version has been changed manually since the last sync");
     }
     let refused = ending::print_check(receipt, !view.is_text(), Command::Plan)?;
     say::lines(&endings::would_be_refused(&receipt.blockers, Command::Plan));
@@ -231,8 +228,9 @@ fn print_file(file: &Path, may_be_applied: bool) {
     let shown = printable(&shown);
     say::say(&match may_be_applied {
         true => {
-            format!("Saved: `treekeeper apply {shown}` applies exactly this, if nothing moves until then.")
+            format!("Saved: `treekeeper apply {shown}` applies exactly this plan, unless the \
+                 cluster changes first.")
         }
-        false => format!("Saved to {shown}: `treekeeper apply {shown}` would be refused now, as the sync."),
+        false => format!("Saved to {shown}, but `treekeeper apply {shown}` would be blocked now, like a sync."),
     });
 }

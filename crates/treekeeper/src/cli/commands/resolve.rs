@@ -18,7 +18,7 @@ use crate::cli::stdout::print_bytes;
 /// Print the path that a symbolic link leads to
 #[derive(Debug, Args)]
 pub struct ResolveArgs {
-    /// The path
+    /// Path to resolve
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH")]
     path: String,

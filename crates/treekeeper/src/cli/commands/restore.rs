@@ -23,11 +23,10 @@ use crate::cli::runtime::block_on;
 use crate::cli::say;
 use crate::cli::server::ServerArgs;
 
-const EXAMPLES: &str = "\
-Examples:
-  treekeeper history show 12              which znodes operation 12 backed up
-  treekeeper restore 12 --dry-run         what restoring them would change
-  treekeeper restore 12 /configs/books    restore this znode and those below it";
+const EXAMPLES: &str = "Examples:
+  treekeeper history show 12              list the znodes in backup 12
+  treekeeper restore 12 --dry-run         preview the restore
+  treekeeper restore 12 /configs/books    restore this znode and its descendants";
 
 /// Restore znodes from the backup of an operation
 ///
@@ -37,13 +36,13 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RestoreArgs {
-    /// The number of the operation, as `treekeeper history` lists it
+    /// Operation number, as listed by `treekeeper history`
     #[arg(value_name = "N")]
     number: u64,
-    /// Restore only these znodes and those below them [default: all]
+    /// Restore only these znodes and their descendants [default: all]
     #[arg(id = "znodes", value_name = "PATH")]
     paths: Vec<String>,
-    /// Show the plan and change nothing
+    /// Show the plan without applying it
     #[arg(short, long)]
     dry_run: bool,
     #[command(flatten)]
@@ -120,7 +119,7 @@ fn restore_here(global: &Global, options: &RestoreArgs, paths: &[ZnodePath]) -> 
             let resumed =
                 on_writing_session(&connection, async |session| resume_healing(session, &pause).await);
             if let Err(problem) = block_on(resumed) {
-                say::warning(&format!("healing stays paused for an hour: {problem}"));
+                say::warning(&format!("self-healing remains paused for an hour: {problem}"));
             }
         }
         Some(pause) if !global.quiet => pause_line(&receipt, &pause).iter().for_each(say::line),

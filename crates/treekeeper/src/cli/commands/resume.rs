@@ -17,15 +17,15 @@ use crate::cli::server::ServerArgs;
 /// End a stop or a pause
 #[derive(Debug, Args)]
 pub struct ResumeArgs {
-    /// The version to put back [default: the one that stop replaced, else the deployed commit]
+    /// Version to restore [default: the version before the stop, or else the deployed commit]
     version: Option<String>,
-    /// Let hosts run VERSION although the tree is that of another commit
+    /// Let hosts run VERSION even though the live tree is at another commit
     #[arg(long, short, requires = "version")]
     force: bool,
-    /// End the pause of `pause --sync` instead
+    /// Resume automatic syncs instead
     #[arg(long, conflicts_with_all = ["version", "heal"])]
     sync: bool,
-    /// End the pauses of healing at this znode and below it instead [default: all]
+    /// Resume self-healing of this znode and its descendants instead [default: all znodes]
     #[arg(long, value_name = "PATH", num_args = 0..=1, conflicts_with = "version")]
     heal: Option<Option<String>>,
     #[command(flatten)]

@@ -22,13 +22,12 @@ use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
 use crate::cli::{ending, say};
 
-const EXAMPLES: &str = "\
-Examples:
-  treekeeper rollback 1 --dry-run          what going back by one deployment would change
-  treekeeper rollback 1                    does it, and pins the cluster there
-  treekeeper rollback 2815226f0bab         back to a commit, by id, tag or branch
-  treekeeper history                       which deployments there are
-  treekeeper unpin && treekeeper sync      forward again, to the newest commit";
+const EXAMPLES: &str = "Examples:
+  treekeeper rollback 1 --dry-run          preview a rollback by one deployment
+  treekeeper rollback 1                    roll back, and pin the cluster there
+  treekeeper rollback 2815226f0bab         roll back to a commit, tag or branch
+  treekeeper history                       list the deployments
+  treekeeper unpin && treekeeper sync      return to the newest commit";
 
 /// Deploy an earlier commit, and pin the cluster to it
 ///
@@ -38,13 +37,13 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RollbackArgs {
-    /// A commit, tag or branch, or how many deployments to go back (1 to 99; see `history`)
+    /// Commit, tag or branch, or the number of deployments to go back (1 to 99; see `history`)
     #[arg(value_name = "REV|N")]
     target: String,
-    /// Show the plan and change nothing
+    /// Show the plan without applying it
     #[arg(short, long)]
     dry_run: bool,
-    /// Override ALL STOP and hosts that have not converged
+    /// Override ALL STOP and unconverged hosts
     #[arg(short, long)]
     force: bool,
     #[command(flatten)]
@@ -54,7 +53,7 @@ pub struct RollbackArgs {
     /// Allow the plan to delete up to N znodes
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
-    /// Delete top-level znodes that later commits defined and this one doesn't
+    /// Delete top-level znodes that later commits defined and this one does not
     #[arg(long)]
     prune_roots: bool,
     #[command(flatten)]
@@ -80,7 +79,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     }
     match options.server.daemon(global)? {
         Some(_) if overrides.overrides_anything() => Err(Problem::usage(
-            "with --server, --dry-run shows the plan without overrides: leave them out",
+            "with --server, --dry-run shows the plan without overrides: omit them",
         )),
         Some(daemon) => Ok(daemon.print_plan("plan", &[("back_to", &options.target)])?.exit()),
         None => Ok(here()?.exit),

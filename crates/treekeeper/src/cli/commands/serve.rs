@@ -60,45 +60,45 @@ pub struct ServeArgs {
     /// Address to listen on; port 0 picks a free one [default: 127.0.0.1:7070]
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
-    /// How often to ask git for a new commit [default: 60s]
+    /// How often to fetch from git [default: 60s]
     #[arg(long, value_name = "DURATION")]
     poll: Option<String>,
     /// How often to compare the tree with the deployed commit [default: 15m]
     #[arg(long, value_name = "DURATION")]
     rescan: Option<String>,
-    /// How long git may be silent before nothing is healed any more [default: 15m]
+    /// Suspend self-healing when git has been unreachable for this long [default: 15m]
     #[arg(long, value_name = "DURATION")]
     stale_max: Option<String>,
-    /// The ZooKeeper session timeout to ask for: a replica that dies is replaced after it [default: 10s]
+    /// ZooKeeper session timeout, which is also the failover time between replicas [default: 10s]
     #[arg(long, value_name = "DURATION")]
     session_timeout: Option<String>,
-    /// What to do with a new commit [default: auto]
+    /// Whether new commits are deployed automatically [default: auto]
     #[arg(long, value_name = "WHAT", value_parser = choice::<Syncing>())]
     sync: Option<Syncing>,
-    /// What to do about changes that others make to the tree [default: report]
+    /// How to handle drift [default: report]
     #[arg(long, value_name = "WHAT", value_parser = choice::<Drift>())]
     drift: Option<Drift>,
     #[command(flatten)]
     on_drift: OnDriftArgs,
-    /// File of tokens that say who may do what: lines of `name role sha256`
+    /// File of access tokens, with lines of `name role sha256`
     #[arg(long, value_name = "FILE")]
     tokens: Option<PathBuf>,
-    /// Names by which it is reached, beside its address
+    /// Host names to accept in requests, in addition to the listen address
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     hosts: Vec<String>,
-    /// Path below which a reverse proxy shows the dashboard, such as /treekeeper
+    /// Path prefix of the dashboard behind a reverse proxy, such as /treekeeper
     #[arg(long, value_name = "PATH")]
     base_path: Option<String>,
-    /// Allow an address that other machines can reach without TLS, for a proxy that has it
+    /// Allow plain HTTP on a non-loopback address, when a proxy terminates TLS
     #[arg(long)]
     allow_plaintext: bool,
-    /// Who may read /metrics [default: token]
+    /// Who can read /metrics [default: token]
     #[arg(long, value_name = "WHO", value_parser = choice::<MetricsKey>())]
     metrics: Option<MetricsKey>,
-    /// File of the certificate, as PEM: without one, it speaks plain HTTP
+    /// TLS certificate file in PEM format; without one, the server uses plain HTTP
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_certificate: Option<PathBuf>,
-    /// File of the certificate's key
+    /// TLS private key file
     #[arg(long, value_name = "FILE", requires = "tls_certificate")]
     tls_key: Option<PathBuf>,
     /// Check the configuration and exit
@@ -225,8 +225,8 @@ impl Running {
     fn take(&self, configured: Configured) -> Result<(), Problem> {
         if configured.listen != self.listen {
             let (old, new) = (self.listen, configured.listen);
-            let text = format!("treekeeper listens at {old}, and can't move to {new} while it runs");
-            return Err(Problem::configuration(text).with_hint("restart it, or put `listen` in [serve] back"));
+            let text = format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
+            return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
         }
         self.handle.configure(configured.settings);
         self.hooks.replace(&configured.hooks);
@@ -353,11 +353,12 @@ async fn reload(
                     Ok(())
                 });
                 service_manager::ready();
-                (read, "The configuration was read again.", "The configuration can't be used: the one before still counts.")
+                (read, "Reloaded the configuration.", "The new configuration is invalid; the previous one remains in effect.")
             }
             () = files.changed() => {
                 let read = running.renew(&settings, options);
-                (read, "Changed tokens, secrets or certificates were reloaded.", "A changed token, secret or certificate cannot be used, so its previous value stays.")
+                (read, "Reloaded the changed tokens, secrets or certificates.", "A changed token, secret or certificate is invalid; its previous value \
+                     remains in effect.")
             }
         };
         let text = read.inspect_err(say::problem).map_or(failed, |()| done);
@@ -400,6 +401,6 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, Problem> {
 }
 
 fn cannot_listen(address: SocketAddr, error: &std::io::Error) -> Problem {
-    Problem::error(format!("cannot listen at {address}: {error}"))
-        .with_hint("`--listen 127.0.0.1:0` takes a free port and prints it")
+    Problem::error(format!("cannot listen on {address}: {error}"))
+        .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
 }

@@ -21,14 +21,14 @@ use crate::cli::runtime::block_on;
 /// Write the data or properties of a znode
 #[derive(Debug, Args)]
 pub struct SetArgs {
-    /// The znode
+    /// Path of the znode
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH")]
     path: String,
-    /// Properties, each with a value as in a tree file: threads=3, name='x'
+    /// Properties, with values in tree file syntax: threads=3, name='x'
     #[arg(required_unless_present = "raw", value_name = "KEY=EXPR")]
     properties: Vec<String>,
-    /// Replace all data by the bytes of this file, - for standard input
+    /// Replace the data with the content of this file, or - for standard input
     #[arg(long, value_name = "FILE", conflicts_with = "properties")]
     raw: Option<PathBuf>,
     #[command(flatten)]

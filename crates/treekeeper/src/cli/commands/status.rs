@@ -20,11 +20,11 @@ use crate::cli::stdout::print_folded;
 /// Show the deployed commit, drift, hosts and the lock
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// Exit with 0 only if everything is ok: 2 for drift, an incomplete sync or a branch that is ahead, 4 if hosts lag, 5 if stopped, 8 if
-    /// the drift is not known (it needs the repository)
+    /// Exit with 0 only if the cluster is healthy: 2 for drift, an incomplete sync or undeployed commits, 4 if
+    /// hosts have not converged, 5 if stopped, 8 if the drift is unknown (which requires the repository)
     #[arg(long)]
     exit_code: bool,
-    /// Ask git how far the branch is ahead of the deployed commit, instead of saying what it was last known to be
+    /// Fetch the branch first, instead of using the last fetched commit
     #[arg(long, conflicts_with = "server")]
     fetch: bool,
     #[command(flatten)]

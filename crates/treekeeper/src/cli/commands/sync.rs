@@ -26,47 +26,45 @@ use crate::zk::SessionOptions;
 /// With --server the leading daemon runs it, and --revision and every override need the role admin.
 #[derive(Debug, Args)]
 pub struct SyncArgs {
-    /// Show the plan and change nothing
+    /// Show the plan without applying it
     #[arg(short, long, conflicts_with = "server")]
     dry_run: bool,
-    /// Ask the server whether it would accept the plan, with transactions that cannot be applied; the lock is
-    /// not taken
+    /// Check that the server would accept the plan, without writing or taking the lock
     // clap does not ask for --dry-run where --server rules it out, so that these two name --server as well.
     #[arg(long, requires = "dry_run", conflicts_with = "server")]
     check: bool,
-    /// How to show the plan of a dry run [default: text]
+    /// Output format of a dry run [default: text]
     #[arg(long, value_name = "FORMAT", requires = "dry_run", conflicts_with = "server")]
     format: Option<PlanFormatArg>,
-    /// Override ALL STOP and hosts that have not converged; never overrides the lock, the delete budget or
-    /// history
+    /// Override ALL STOP and unconverged hosts; never overrides the lock, the delete limit or the history check
     #[arg(short, long)]
     force: bool,
-    /// Repair drift: also plan when the version is equal already
+    /// Repair drift, even if the commit is already deployed
     #[arg(long)]
     repair: bool,
     /// Overwrite drift without backing it up
     #[arg(long)]
     no_backup: bool,
-    /// Sync this commit, tag or branch instead of the branch's tip
+    /// Sync this commit, tag or branch instead of the newest commit of the branch
     #[arg(long, value_name = "REV")]
     revision: Option<String>,
     #[command(flatten)]
     on_drift: OnDriftArgs,
     #[command(flatten)]
     lock_wait: LockWait,
-    /// Allow the plan to delete up to N znodes, and to remove as many properties, this once
+    /// Allow this plan to delete up to N znodes and remove up to N properties
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
-    /// Let the first sync of this top-level znode delete what no tree file names; repeatable
+    /// Let the first sync of this top-level znode delete descendants that no tree file defines; repeatable
     #[arg(long, value_name = "/ROOT")]
     take_over: Vec<String>,
-    /// Allow a commit that does not descend from the deployed one, this once
+    /// Allow a commit that does not descend from the deployed one
     #[arg(long)]
     allow_rewind: bool,
     /// Take over a tree that was managed with another repository, --path, --overlay or lock style
     #[arg(long)]
     adopt: bool,
-    /// Delete top-level znodes that earlier commits defined and this one doesn't
+    /// Delete top-level znodes that earlier commits defined and this one does not
     #[arg(long)]
     prune_roots: bool,
     /// Show secrets in the plan of a dry run (on a terminal only)
@@ -130,7 +128,7 @@ fn sync_here(global: &Global, options: &SyncArgs, request: &SyncRequest) -> Resu
         say::lines(&summary::changes(&receipt, global.changes_shown_max()));
         say::lines(&summary::lines(&receipt, "Synced"));
         if options.prune_roots && !options.repair && matches!(receipt.outcome, Outcome::InSync) {
-            say::hint("an equal version is not synced again, so nothing was pruned: add `--repair`");
+            say::hint("this commit is already deployed, so nothing was pruned: add `--repair`");
         }
     }
     let refused = ending::print_check(&receipt, !view.is_text(), Command::Sync)?;

@@ -26,11 +26,11 @@ pub struct TokenArgs {
 /// The commands of `token`.
 #[derive(Debug, Subcommand)]
 enum TokenCommand {
-    /// Make a token, and its line for the file that `tokens` in [serve] names
+    /// Create a token, and its line for the tokens file (`tokens` in [serve])
     ///
-    /// The line is printed on standard output, so that it can be appended to the file; it has only a hash. The token
-    /// is printed once, on standard error, and kept nowhere. Whoever has it may do what the role says until its line
-    /// is removed and the daemon has read the file again.
+    /// The line contains only a hash, and is printed on standard output so that you can append it to the file. The
+    /// token itself is printed once, on standard error, and is not stored. To revoke a token, delete its line and
+    /// reload the daemon.
     #[command(after_help = EXAMPLES)]
     New(NewArgs),
 }
@@ -38,9 +38,9 @@ enum TokenCommand {
 /// Options of `token new`.
 #[derive(Debug, Args)]
 struct NewArgs {
-    /// Whose it is, such as ada or ci@example.com: shown with what is done by it
+    /// Owner of the token, such as ada or ci@example.com, as recorded in the audit log
     name: String,
-    /// What it is good for
+    /// Role of the token
     #[arg(long, value_parser = choice::<Role>())]
     role: Role,
 }
@@ -58,7 +58,7 @@ pub fn run(global: &Global, options: &TokenArgs) -> Result<Exit, Problem> {
     }
     print_text(&format!("{}\n", new.line))?;
     say::say(&format!(
-        "The token of {}, shown only now: {}",
+        "Token for {} (shown only once): {}",
         options.name, new.token
     ));
     Ok(Exit::Done)

@@ -22,17 +22,17 @@ use crate::cli::{reply, say};
 /// Print a live subtree with its data
 #[derive(Debug, Args)]
 pub struct TreeArgs {
-    /// The znode to start at
+    /// Path of the top znode
     // The global `--path` already has the id `path`.
     #[arg(id = "znode", value_name = "PATH", default_value = "/")]
     path: String,
-    /// Show /zookeeper and /treekeeper too
+    /// Include /zookeeper and /treekeeper
     #[arg(long)]
     all: bool,
-    /// Mask what looks secret, as in plans
+    /// Mask secrets, as plans do
     #[arg(long)]
     mask: bool,
-    /// Print values as the original does: u'...' and 3L
+    /// Print values in Python 2 notation: u'...' and 3L
     #[arg(long)]
     python2: bool,
     /// Print text as '...', which is the default; accepted for scripts written for 0.1.0
@@ -88,7 +88,7 @@ pub fn run(global: &Global, options: &TreeArgs) -> Result<Exit, Problem> {
 
 fn incomplete(unread: usize) -> Problem {
     let unread = counted(unread, "znode");
-    Problem::error(format!("the tree is not complete: {unread} may not be read"))
+    Problem::error(format!("the tree is incomplete: no permission to read {unread}"))
         .with_code(Code::DENIED)
         .with_remedy(Fix::Access)
 }

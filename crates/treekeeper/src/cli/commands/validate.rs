@@ -16,16 +16,16 @@ use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
   treekeeper validate                         check the current directory
-  treekeeper validate --format sarif trees    for code hosts that show errors beside the lines
+  treekeeper validate --format sarif trees    produce annotations for a code host
 
-Exit codes: 0 nothing is wrong, apart from warnings, 1 something is; `treekeeper explain CODE` explains an error.";
+Exit codes: 0 no errors (warnings are allowed), 1 errors. `treekeeper explain CODE` explains an error.";
 
 /// How `validate` reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum FormatArg {
-    /// For people, on standard error
+    /// Human-readable text, on standard error
     Text,
-    /// As --json, on standard output
+    /// The same as --json, on standard output
     Json,
     /// SARIF 2.1.0, on standard output
     Sarif,
@@ -35,11 +35,10 @@ enum FormatArg {
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ValidateArgs {
-    /// How to report [default: text]
+    /// Output format [default: text]
     #[arg(long, value_name = "FORMAT")]
     format: Option<FormatArg>,
-    /// Tree files and the repository's treekeeper.toml, or their directory; of several, each is a layer over those before
-    /// it
+    /// Tree files and the repository file, or their directory; several directories are layered in order
     #[arg(default_value = ".", value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -50,7 +49,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
         (None, false) => FormatArg::Text,
         (None | Some(FormatArg::Json), true) => FormatArg::Json,
         (Some(_), true) => {
-            return Err(Problem::usage("--json is --format json: give one of the two"));
+            return Err(Problem::usage("--json and --format cannot be combined"));
         }
         (Some(format), false) => format,
     };
@@ -78,7 +77,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
             say::lines(&diagnostics::places(&verdict.warnings, secrets));
             for file in &verdict.unread {
                 say::warning(&format!(
-                    "{file} is not read: tree files end in .zk or .zkx, in lower case"
+                    "{file} is ignored: tree files end in .zk or .zkx, in lower case"
                 ));
             }
             if found.is_empty() {

@@ -53,13 +53,13 @@ impl Dashboard {
         stage.converge("db-1")?;
         stage.slow_down("web-2")?;
         run(stage, SCENE[0])?;
-        fail(stage, "db-1", "the deploy ended with 1: no space left on device")?;
+        fail(stage, "db-1", "the deploy exited with code 1: no space left on device")?;
         miss(stage, "web-3")?;
         run(stage, SCENE[1])?;
         let said = run(stage, TOKEN)?;
         let token = said.split_whitespace().find(|word| word.starts_with("tk_"));
         let token = token
-            .ok_or_else(|| Problem::error("no token was made"))?
+            .ok_or_else(|| Problem::error("no token was created"))?
             .to_owned();
         let mut command = stage.shell_of(SERVE, "never");
         let mut daemon = command
@@ -83,7 +83,7 @@ impl Dashboard {
             token,
         };
         match dashboard.address.is_empty() {
-            true => Err(Problem::error("the daemon of the demo does not listen")),
+            true => Err(Problem::error("the demo's daemon did not start listening")),
             false => Ok(dashboard),
         }
     }

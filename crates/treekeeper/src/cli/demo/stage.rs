@@ -201,7 +201,7 @@ impl Stage {
         let file = self.repository().join(TREE_FILE);
         let text = config::read_text(&file)?;
         if !text.contains(old) {
-            return Err(Problem::error(format!("{TREE_FILE} does not hold {old:?}")));
+            return Err(Problem::error(format!("{TREE_FILE} does not contain {old:?}")));
         }
         write(&file, &text.replace(old, new))
     }
@@ -268,8 +268,8 @@ impl Stage {
             Ok(playground.remove(session).await?)
         }));
         removed.map_err(|problem| {
-            Problem::error(format!("the demo's znode stays: {}", problem.message())).with_hint(format!(
-                "delete {} and everything below it with `deleteall` of zkCli",
+            Problem::error(format!("cannot delete the demo's znode: {}", problem.message())).with_hint(format!(
+                "delete {} with zkCli's `deleteall`",
                 printable(playground.path())
             ))
         })
@@ -314,7 +314,7 @@ fn write(file: &Path, text: &str) -> Result<(), Problem> {
 fn cannot_write(path: &Path, error: &std::io::Error) -> Problem {
     let shown = path.to_string_lossy().into_owned();
     Problem::error(format!("cannot write {}: {error}", printable(&shown)))
-        .with_hint("the demo needs a directory for temporary files: name another one in TMPDIR")
+        .with_hint("the demo needs a temporary directory: set TMPDIR to a writable one")
 }
 
 /// A temporary directory for the repository, its mirror and a home directory; removed when dropped.
@@ -359,7 +359,7 @@ impl Directory {
             Some(0) => Ok(()),
             Some(127) => Err(GitError::GitMissing.into()),
             _ => Err(Problem::error(format!(
-                "cannot make a git repository: {}",
+                "cannot create a git repository: {}",
                 printable(made.output.trim())
             ))),
         }

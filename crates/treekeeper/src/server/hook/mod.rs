@@ -85,11 +85,11 @@ impl Verdict {
     fn answer(self) -> (StatusCode, &'static str) {
         match self {
             Verdict::Accepted => (StatusCode::ACCEPTED, "looking\n"),
-            Verdict::Repeated => (StatusCode::ACCEPTED, "received before\n"),
-            Verdict::OtherBranch => (StatusCode::ACCEPTED, "another branch is followed here\n"),
-            Verdict::OtherRepository => (StatusCode::ACCEPTED, "another repository is followed here\n"),
-            Verdict::Refused => (StatusCode::UNAUTHORIZED, "the signature is missing or wrong\n"),
-            Verdict::Throttled => (StatusCode::TOO_MANY_REQUESTS, "too many wrong signatures\n"),
+            Verdict::Repeated => (StatusCode::ACCEPTED, "duplicate delivery\n"),
+            Verdict::OtherBranch => (StatusCode::ACCEPTED, "ignored: another branch\n"),
+            Verdict::OtherRepository => (StatusCode::ACCEPTED, "ignored: another repository\n"),
+            Verdict::Refused => (StatusCode::UNAUTHORIZED, "missing or invalid signature\n"),
+            Verdict::Throttled => (StatusCode::TOO_MANY_REQUESTS, "too many invalid signatures\n"),
         }
     }
 }
@@ -264,7 +264,7 @@ pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, b
             } else {
                 StatusCode::REQUEST_TIMEOUT
             };
-            return answer::refusal(status, &format!("the webhook is refused: {refusal}"), None);
+            return answer::refusal(status, &format!("webhook rejected: {refusal}"), None);
         }
     };
     let verified = verifier.verify();
@@ -277,7 +277,7 @@ pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, b
         site.handle.hook();
         if site.hooks.seen().is_worth_a_note() {
             site.handle
-                .note(Note::new(ActivityKind::Hook, "A webhook: looks at the branch."));
+                .note(Note::new(ActivityKind::Hook, "Webhook received; fetching the branch."));
         }
     }
     verdict.answer().into_response()
@@ -307,10 +307,10 @@ impl Site {
     /// Logs the first refusal of each cause: otherwise pushes only seem slow.
     pub(super) fn log_refusal(&self, refusal: Refusal) {
         if self.hooks.seen().logged.insert(refusal) {
-            tracing::warn!(target: NOTE, "a webhook was refused: {refusal}");
+            tracing::warn!(target: NOTE, "rejected a webhook: {refusal}");
             self.handle.note(Note::new(
                 ActivityKind::Hook,
-                format!("A webhook was refused: {refusal}."),
+                format!("Rejected a webhook: {refusal}."),
             ));
         }
     }

@@ -36,17 +36,17 @@ pub struct HookSecrets(Vec<Vec<u8>>);
 pub(in crate::server) enum Refusal {
     #[error("no secret is configured; set `secret` in [webhook]")]
     NoSecret,
-    #[error("it has no signature; set the secret of [webhook] in the forge")]
+    #[error("it has no signature; configure the secret from [webhook] in the forge")]
     Unsigned,
     #[error("its signature does not match the secret of [webhook]")]
     WrongSecret,
     #[error("its timestamp is more than five minutes off; check the clocks")]
     Old,
-    #[error("it has more than 25 MB")]
+    #[error("it is larger than 25 MB")]
     TooLarge,
     #[error("its body did not arrive in time")]
     Incomplete,
-    #[error("its Host header is not among `hosts` in [serve]")]
+    #[error("its Host header is not listed in `hosts` of [serve]")]
     OtherHost,
 }
 

@@ -131,7 +131,7 @@ async fn audit(site: &Site, from: usize) -> Audit {
     let answer = match tokio::time::timeout(AUDIT_READ_MAX, reader.read(Question::Audit)).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(problem)) => return failed(problem.message()),
-        Err(_) => return failed("ZooKeeper does not answer"),
+        Err(_) => return failed("ZooKeeper is not responding"),
     };
     let Answer::Audit(log) = &*answer else {
         unreachable!("the log answers a question about it");

@@ -149,7 +149,7 @@ pub(crate) async fn deployment(
     Query(asked): Query<Asked>,
 ) -> Response {
     let Ok(Path(number)) = number else {
-        return answer::refusal(StatusCode::BAD_REQUEST, "a deployment has a number", None);
+        return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
     };
     let reader = site.reader();
     let answer = match reader.read(Question::Deployment(number)).await {

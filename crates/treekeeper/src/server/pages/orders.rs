@@ -81,55 +81,57 @@ pub(crate) const ACTS: [Act; 9] = [
         ("sync", "/orders/sync"),
         Action::Sync,
         "Sync now",
-        "Deploys the newest commit, also where syncs are manual or paused.",
+        "Deploys the newest commit, even if syncs are manual or paused.",
     ),
     grave(
         ("stop", "/orders/stop"),
         Action::Stop,
         "Stop everything",
-        "No host deploys and no sync runs, until somebody resumes. What hosts run now stays as it is.",
+        "Blocks all host deploys and syncs until you resume. Hosts keep running their current \
+         version.",
     ),
     act(
         ("resume", "/orders/resume"),
         Action::Resume,
         "Resume",
-        "Hosts deploy again: the version that the stop replaced is put back.",
+        "Restores the version from before the stop, so that hosts deploy again.",
     ),
     act(
         ("pause", "/orders/pause"),
         Action::Pause,
         "Pause",
-        "Holds new commits, healing or the hosts for a while. A pause ends by itself.",
+        "Suspends automatic syncs, self-healing or host deploys. The pause expires automatically.",
     ),
     act(
         ("unpause", "/orders/unpause"),
         Action::Pause,
         "End the pause",
-        "Ends a pause of new commits or of self-healing now.",
+        "Resumes automatic syncs or self-healing now.",
     ),
     grave(
         ("rollback", "/orders/rollback"),
         Action::Rollback,
         "Roll back",
-        "Goes back to an earlier commit and pins the cluster there, until somebody unpins it.",
+        "Deploys an earlier commit, and pins the cluster there until you unpin it.",
     ),
     act(
         ("unpin", "/orders/unpin"),
         Action::Unpin,
         "Unpin",
-        "Lifts the pin of a rollback: the next sync deploys the newest commit.",
+        "Removes the pin, so that the next sync deploys the newest commit.",
     ),
     act(
         ("heal", "/orders/heal"),
         Action::Heal,
         "Heal",
-        "Reverts what others have changed to the deployed commit, also what came back after every heal.",
+        "Reverts drift to the deployed commit, including znodes that self-healing skips.",
     ),
     grave(
         ("abort", "/orders/abort"),
         Action::Abort,
         "Abort",
-        "Ends the operation that runs now. What it has written stays, and the next sync continues it.",
+        "Aborts the running operation. Changes that it has written remain, and the next sync \
+         finishes the rest.",
     ),
 ];
 
@@ -229,7 +231,7 @@ pub(crate) async fn ask(
     Query(mut asked): Query<Asked>,
 ) -> Response {
     let Some(act) = Act::named(uri.path().trim_start_matches("/orders/")) else {
-        return answer::refusal(StatusCode::NOT_FOUND, "there is nothing here", None);
+        return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
     let question = match act.name {
         "rollback" if !asked.target.is_empty() => Some(Question::WayBack(asked.target.clone())),

@@ -247,26 +247,26 @@ fn road(report: &DaemonReport) -> [Stage; 4] {
     let (target, commit) = (or_none(&report.target), or_none(&report.commit));
     let is_deployed = report.commit.is_some() && (target == commit || report.behind == Some(0));
     let planned = match report.state {
-        Condition::Blocked | Condition::Stalled => (BAD, "can't be deployed now"),
-        _ if target.is_empty() => (PLAIN, "no commit was seen yet"),
+        Condition::Blocked | Condition::Stalled => (BAD, "blocked"),
+        _ if target.is_empty() => (PLAIN, "no commit fetched yet"),
         _ if is_deployed => (GOOD, "nothing to deploy"),
-        Condition::Stopped => (WAIT, "held by ALL STOP"),
-        _ => (WAIT, "waits for a sync"),
+        Condition::Stopped => (WAIT, "blocked by ALL STOP"),
+        _ => (WAIT, "waiting for a sync"),
     };
     let applied = match (report.state, &report.commit) {
         (Condition::Applying, _) => (WAIT, "a sync is incomplete".to_owned()),
         (_, None) => (PLAIN, "never synced".to_owned()),
-        (_, Some(_)) if report.drift.is_found() => (WAIT, "others have changed the tree".to_owned()),
+        (_, Some(_)) if report.drift.is_found() => (WAIT, "drifted".to_owned()),
         (_, Some(_)) => match report.behind {
-            None | Some(0) => (GOOD, "is deployed".to_owned()),
+            None | Some(0) => (GOOD, "deployed".to_owned()),
             Some(behind) => (WAIT, format!("{} behind", counted(behind, "commit"))),
         },
     };
     let (all, converged) = (report.hosts.len(), converged(report));
     let hosts = match (report.state, all, report.missing.len()) {
-        _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "no host deploys".to_owned()),
-        (Condition::Stopped, ..) => (BAD, "no host deploys".to_owned()),
-        (_, 0, 0) => (PLAIN, "no hosts report here".to_owned()),
+        _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "deploys on hold".to_owned()),
+        (Condition::Stopped, ..) => (BAD, "deploys on hold".to_owned()),
+        (_, 0, 0) => (PLAIN, "no hosts registered".to_owned()),
         (_, _, 0) if converged == all => (GOOD, format!("all {}", counted(all, "host"))),
         (_, _, 0) => (WAIT, format!("{converged} of {}", counted(all, "host"))),
         (_, _, missing) => {

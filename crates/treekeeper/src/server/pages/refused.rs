@@ -68,14 +68,14 @@ pub(crate) async fn for_people(State(site): State<Arc<Site>>, request: Request, 
 /// Returns what a person reads first.
 fn title(status: StatusCode) -> &'static str {
     match status {
-        StatusCode::UNAUTHORIZED => "Sign in first",
-        StatusCode::FORBIDDEN => "You may not do this",
+        StatusCode::UNAUTHORIZED => "Sign-in required",
+        StatusCode::FORBIDDEN => "Permission denied",
         StatusCode::NOT_FOUND => "Not found",
-        StatusCode::MISDIRECTED_REQUEST => "This is another host",
+        StatusCode::MISDIRECTED_REQUEST => "Unknown host",
         StatusCode::TOO_MANY_REQUESTS => "Too many requests",
         StatusCode::LOCKED => "The cluster is stopped",
         StatusCode::CONFLICT => "Refused",
-        status if status.is_server_error() => "No answer now",
-        _ => "This can't be done",
+        status if status.is_server_error() => "Temporarily unavailable",
+        _ => "Request refused",
     }
 }

@@ -282,13 +282,13 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
-                "This znode is not in git: it is ephemeral, and ends with its session.".to_owned()
+                "This znode is not in git: it is ephemeral, and disappears with its session.".to_owned()
             }
             UndefinedWord::Reserved => {
                 "This znode is reserved for treekeeper, the hosts or the locks.".to_owned()
             }
             UndefinedWord::Orphan => {
-                "This znode was removed from git, and stays until it is pruned.".to_owned()
+                "This znode was removed from git, and is kept until it is pruned.".to_owned()
             }
             UndefinedWord::Extra => {
                 "This znode is not in git. Another client created it, and a repair deletes it.".to_owned()
@@ -297,7 +297,7 @@ async fn files(site: &Site, path: &ZnodePath) -> Files {
             UndefinedWord::Unmanaged => "This znode is not managed.".to_owned(),
         }),
         Ok(_) => nothing("This znode is not in git.".to_owned()),
-        Err(problem) => nothing(format!("The files can't be compared: {}.", problem.message())),
+        Err(problem) => nothing(format!("The files cannot be compared: {}.", problem.message())),
     }
 }
 

@@ -61,7 +61,7 @@ fn a_znode_that_may_not_be_written() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
     assert_snapshot!(scene.said(&["sync"]), @"
@@ -102,7 +102,7 @@ fn every_denial_is_reported() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a, creating in /a, deleting in /a, setting /a/b, setting /a/z; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -125,7 +125,7 @@ fn an_identity_of_another_machine_or_user_is_not_ours() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies setting /a/c, setting /a/e, setting /a/g; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -143,17 +143,17 @@ fn a_znode_that_may_not_be_read() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     error[TK1104]: ZooKeeper denies reading /a/e
-    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
+    hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
     scene.configure(BATCHED);
     said(&["sync"]);
     assert_snapshot!(said(&["plan"]), @"
     error[TK1104]: ZooKeeper denies reading /a/e
-    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
+    hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
     assert_snapshot!(said(&["tree"]), @"
-    error[TK1104]: the tree is not complete: 1 znode may not be read
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    error[TK1104]: the tree is incomplete: no permission to read 1 znode
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
     assert_eq!(scene.session.children("/a"), before);
@@ -170,15 +170,15 @@ fn hosts_that_may_not_be_written() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies writing /hosts; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     assert_snapshot!(scene.refusal(&["stop"], 1), @"
-    error[TK1104]: ZooKeeper denies setting the version
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    error[TK1104]: permission denied when setting the version
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     assert_snapshot!(scene.refusal(&["pause"], 1), @"
-    error[TK1104]: ZooKeeper denies setting the version
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    error[TK1104]: permission denied when setting the version
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -192,7 +192,7 @@ fn a_state_that_may_not_be_written() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1104]: ZooKeeper denies writing /treekeeper/state; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -204,7 +204,7 @@ fn a_lock_that_may_not_be_taken() {
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -214,12 +214,12 @@ fn an_edit_that_is_denied() {
     set_acl(&scene, "/a/e", &[looking()]);
     assert_snapshot!(scene.refusal(&["set", "/a/e", "n=3"], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     let file = scene.treekeeper.file("f.zk", "/a\n  /e\n    /new\n");
     assert_snapshot!(scene.refusal(&["import", file.to_str().unwrap()], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e, creating in /a/e; nothing was written
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 
@@ -245,13 +245,13 @@ fn a_quota_that_the_server_enforces() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     error[TK1109]: the server refused to write /a/c: a quota would be exceeded
-    hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
+    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");
     let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
     assert_snapshot!(scene.words(&checked.stderr), @"
     Plan for commit <next short>:
     error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
-    hint: have the quota raised: `zkCli.sh listquota PATH` shows it, `zkCli.sh setquota` sets it
+    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");
 }
 
@@ -357,19 +357,19 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
         said.replace(scene.treekeeper.home().to_str().expect("UTF-8"), "HOME")
     };
     assert_snapshot!(refusal("'closed'"), @r#"
-    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:7: this is not what acl takes
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:7: invalid value for acl
     hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['ip:10.0.0.0/8:cdrwa', 'world:anyone:r']"), @r#"
-    error[TK1110]: acl in [auth] leaves treekeeper out: it could not change or delete what it creates
+    error[TK1110]: acl in [auth] locks treekeeper out: it could not change or delete the znodes that it creates
     hint: give its identity cdrwa, such as with "auth::cdrwa" and credentials
     "#);
     assert_snapshot!(refusal("['digest:bob:r', 'auth::cdrwa']"), @r#"
-    error[TK1110]: acl in [auth] has "digest:bob:r": the id of digest is USER:HASH, as `getAcl` shows it
+    error[TK1110]: acl in [auth] has "digest:bob:r": the id for digest must be USER:HASH, as `getAcl` shows it
     hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['world:anyone:x']"), @r#"
-    error[TK1110]: acl in [auth] has "world:anyone:x": permissions are letters of cdrwa
+    error[TK1110]: acl in [auth] has "world:anyone:x": permissions must be letters from cdrwa
     hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
 }
@@ -395,7 +395,7 @@ fn who_can_read_new_znodes_is_reported() {
     assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);
     let doctor = scene.treekeeper.run(&["doctor"]).stdout;
     let line = doctor.lines().find(|line| line.contains("new znodes"));
-    assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below / only treekeeper can read them");
+    assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below /, only treekeeper can read them");
     assert_snapshot!(scene.words(&scene.treekeeper.run(&["sync"]).expect(0).stderr), @"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
@@ -429,19 +429,19 @@ fn entries_that_may_not_be_read() {
         set_acl(&scene, path, &closed);
     }
     let history = scene.treekeeper.run(&["history"]).expect(0).stdout;
-    assert_snapshot!(history.lines().last().expect("a table"), @"(number 2 cannot be read: ZooKeeper denies it)");
+    assert_snapshot!(history.lines().last().expect("a table"), @"(number 2 cannot be read: permission denied)");
     let status = scene.treekeeper.run(&["status"]).expect(0).stdout;
     let denied = status.lines().filter(|line| line.starts_with("denied"));
     assert_snapshot!(denied.collect::<Vec<_>>().join("\n"), @"
-    denied    /treekeeper/roots may not be read
-    denied    /hosts/web-1 may not be read
+    denied    no permission to read /treekeeper/roots
+    denied    no permission to read /hosts/web-1
     ");
     for path in ["/treekeeper/roots", "/hosts/web-1"] {
         set_acl(&scene, path, &[world(Permissions::ALL)]);
     }
     let back = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).stderr;
     let warnings = back.lines().filter(|line| line.starts_with("warning"));
-    assert_snapshot!(warnings.collect::<Vec<_>>().join("\n"), @"warning: number 2 of the history cannot be read and is passed over: ZooKeeper denies it");
+    assert_snapshot!(warnings.collect::<Vec<_>>().join("\n"), @"warning: skipping history entry 2, which cannot be read: permission denied");
 }
 
 /// A plan over a snapshot ends as one over the live tree, where that has znodes which may not be read.

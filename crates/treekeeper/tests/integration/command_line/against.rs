@@ -128,11 +128,11 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
     + /a/d
     - /a/c
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Planned over a snapshot of TIME, just taken, by MACHINE.
+    Planned against a snapshot of TIME, just taken, by MACHINE.
     Plan for commit <changed short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
     let json = against(&scene, &["--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
@@ -155,12 +155,12 @@ fn gates_are_judged_by_the_snapshot() {
     let many: String = (0..40).map(|number| format!("  /n{number}\n")).collect();
     scene.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
     assert_snapshot!(scene.words(&against(&scene, &[]).expect(0).stderr), @"
-    Planned over a snapshot of TIME, just taken, by MACHINE.
+    Planned against a snapshot of TIME, just taken, by MACHINE.
     Plan for commit <many short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
 }
 
@@ -170,15 +170,15 @@ fn what_a_snapshot_lacks_is_reported() {
     take(&scene);
     scene.commit("adopting", &[("s.zk", "/scratch\n")]);
     assert_snapshot!(scene.words(&against(&scene, &[]).expect(1).stderr), @r"
-    Planned over a snapshot of TIME, just taken, by MACHINE.
-    error[TK1124]: /scratch is live, the commit defines it, and the snapshot does not hold it
-    hint: take one that does: `treekeeper export --snapshot FILE /scratch`
+    Planned against a snapshot of TIME, just taken, by MACHINE.
+    error[TK1124]: /scratch exists and the commit defines it, but the snapshot does not contain it
+    hint: create a snapshot that does: `treekeeper export --snapshot FILE /scratch`
     ");
     scene.said(&["export", "/scratch", "--snapshot", &file(&scene)]);
     assert_snapshot!(scene.words(&against(&scene, &[]).expect(0).stdout), @r"
-    ? /a is no longer in the files and stays, 3 znodes (--prune-roots deletes it)
-    ? /l is no longer in the files and stays, 1 znode (--prune-roots deletes it)
-    Nothing to change: 1 znode is as the files say.
+    ? /a is no longer in the files and is kept, 3 znodes (--prune-roots deletes it)
+    ? /l is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
+    Nothing to change: 1 znode is in sync.
     ");
 }
 
@@ -186,11 +186,11 @@ fn what_a_snapshot_lacks_is_reported() {
 fn snapshots_that_cannot_be_taken_or_read_are_reported() {
     let scene = scene();
     let snapshot = |arguments: &[&str], status| scene.refusal(&[&["export"], arguments].concat(), status);
-    assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and no plan is about it");
+    assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and is never part of a plan");
     assert_snapshot!(snapshot(&["/nowhere", "--snapshot", "x"], 1), @"error[TK1106]: there is no znode /nowhere");
     assert_snapshot!(snapshot(&["--snapshot", "/nowhere/x"], 1), @r"
     error[TK1209]: cannot write /nowhere/x: No such file or directory (os error 2)
-    hint: name a file in a directory that can be written to: `treekeeper export --snapshot FILE`
+    hint: choose a file in a writable directory: `treekeeper export --snapshot FILE`
     ");
     assert_snapshot!(snapshot(&["--snapshot", "x", "--python2"], 64).lines().next().unwrap(), @"error: the argument '--snapshot <FILE>' cannot be used with '--python2'");
     let over = |path: &Path, status| {
@@ -201,16 +201,16 @@ fn snapshots_that_cannot_be_taken_or_read_are_reported() {
     };
     assert_snapshot!(over(Path::new("absent.json"), 1), @r"
     error[TK1123]: cannot read the snapshot absent.json: No such file or directory (os error 2)
-    hint: take one: `treekeeper export --snapshot FILE`
+    hint: create one with `treekeeper export --snapshot FILE`
     ");
     let file = scene.treekeeper.file("wrong.json", "{\"format\": \"other\"}");
     assert_snapshot!(over(&file, 1), @r"
-    error[TK1123]: cannot read the snapshot HOME/wrong.json: it is not a snapshot of treekeeper
-    hint: take one: `treekeeper export --snapshot FILE`
+    error[TK1123]: cannot read the snapshot HOME/wrong.json: it is not a treekeeper snapshot
+    hint: create one with `treekeeper export --snapshot FILE`
     ");
     scene.session.set("/hosts", b"{}");
     assert_snapshot!(snapshot(&["--snapshot", "x"], 1), @r"
     error[TK1114]: /hosts has no version
-    hint: an operator sets it: `treekeeper resume VERSION`, with the commit that the hosts run
+    hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
 }

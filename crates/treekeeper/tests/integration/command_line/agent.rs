@@ -74,14 +74,14 @@ fn a_version_that_fails_on_one_host_stops_all() {
         scene.session.json("/hosts")["version"] == Value::Null
     });
     let record = host(&scene, "web-1");
-    assert_eq!(record["error"], "/bin/sh ended with exit code 3");
+    assert_eq!(record["error"], "/bin/sh exited with code 3");
     assert_eq!(record["error_tail"], "no room left, password=•••");
     assert_eq!(record["version"], Value::Null);
     assert_snapshot!(scene.words(&agent.messages_until_ended("-TERM").replace(&web.home().display().to_string(), "HOME")), @"
     deploying <first short>
-    warning: <first short> could not be deployed: /bin/sh ended with exit code 3: no room left, password=•••
-    the whole output is in HOME/run/output.log
-    warning: ALL STOP is raised: no other host deploys it
+    warning: <first short> could not be deployed: /bin/sh exited with code 3: no room left, password=•••
+    the full output is in HOME/run/output.log
+    warning: raised ALL STOP, so no other host deploys this version
     ");
     assert_eq!(web.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
     let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(5);

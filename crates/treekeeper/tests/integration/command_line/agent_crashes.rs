@@ -63,9 +63,9 @@ fn an_agent_that_was_killed_goes_on_where_it_was() {
     );
     let said = scene.words(&agent.messages_until_ended("-TERM"));
     insta::assert_snapshot!(said, @"
-    the agent before this one was killed: its session continues
-    warning: the agent before this one was killed: what it ran is ended
-    deploying <first short> again: that was interrupted
+    the previous agent was killed; resuming its session
+    warning: the previous agent was killed; terminated its command
+    deploying <first short> again, because the last attempt was interrupted
     deployed <first short>
     ");
 }

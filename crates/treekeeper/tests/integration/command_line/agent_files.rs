@@ -81,7 +81,7 @@ fn files_are_made_of_the_tree_before_the_deploy() {
     let plan = web.run(&["agent", "--dry-run"]).expect(0).stdout;
     assert_snapshot!(words(&scene, &web, &plan), @"
     web-1         runs <second>
-    would deploy  nothing: that is what it should run
+    would deploy  nothing: it is up to date
     ");
 }
 
@@ -97,8 +97,8 @@ fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
     let failed = web.run(&["agent", "--once"]).expect(1);
     assert_snapshot!(words(&scene, &web, &failed.stderr), @"
     deploying <second short>
-    warning: <second short> could not be deployed: HOME/shop.conf is refused: /bin/sh ended with exit code 1
-    warning: ALL STOP is raised: no other host deploys it
+    warning: <second short> could not be deployed: HOME/shop.conf is refused: /bin/sh exited with code 1
+    warning: raised ALL STOP, so no other host deploys this version
     error: the version could not be deployed
     ");
     assert_eq!(
@@ -112,7 +112,7 @@ fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
     scene.said(&["resume"]);
     scene.said(&["sync", "--force"]);
     let plan = web.run(&["agent", "--dry-run"]).expect(1).stderr;
-    assert_snapshot!(words(&scene, &web, &plan), @"error: HOME/shop.conf cannot be made: HOME/shop.jinja:1: undefined value: `children.db.host` is undefined");
+    assert_snapshot!(words(&scene, &web, &plan), @"error: HOME/shop.conf cannot be rendered: HOME/shop.jinja:1: undefined value: `children.db.host` is undefined");
     let hidden = fs::read_dir(web.home())
         .unwrap()
         .map(|entry| entry.unwrap().file_name());
@@ -200,24 +200,24 @@ fn what_can_not_work_is_refused_before_the_host_is_registered() {
         ),
     ];
     assert_snapshot!(lines.concat(), @r#"
-    error[TK1110]: [agent] names no `deploy` command
+    error[TK1110]: [agent] has no `deploy` command
     hint: name the program that deploys a version: deploy = ["/usr/local/bin/deploy"]; it reads the version from TREEKEEPER_VERSION
-    error[TK1110]: [agent] names the command /nowhere/deploy, which is not there
-    hint: give the path of a program that this user may run; it is started without a shell
-    error[TK1110]: [agent] names the command no-such-program, which is not there
-    hint: give the path of a program that this user may run; it is started without a shell
+    error[TK1110]: [agent] names the command /nowhere/deploy, which does not exist
+    hint: use the path of a program that this user can execute; it is started without a shell
+    error[TK1110]: [agent] names the command no-such-program, which does not exist
+    hint: use the path of a program that this user can execute; it is started without a shell
     error[TK1110]: lock in [agent] is "shop", not a path such as "/shop"
     error[TK1110]: metrics in [agent] is "0.0.0.0:9110", not a port of this machine such as "127.0.0.1:9110"
-    error[TK1110]: HOME/x in [[agent.file]] is from "shop", which is no znode below /
-    error[TK1110]: HOME/x in [[agent.file]] names no `template`
-    error[TK1110]: HOME/x in [[agent.file]] names a `template`, and a format that has none
+    error[TK1110]: HOME/x in [[agent.file]] is from "shop", which is not a znode below /
+    error[TK1110]: HOME/x in [[agent.file]] has no `template`
+    error[TK1110]: HOME/x in [[agent.file]] has a `template`, but its format does not use one
     error[TK1110]: HOME/x in [[agent.file]] has the mode "999", not one such as "0640"
     error: HOME/shop.jinja:2: syntax error: unexpected end of block
     error: HOME/shop.jinja:1: unknown filter: filter shout is unknown
     error: cannot read HOME/none.jinja: No such file or directory (os error 2)
-    error[TK1110]: two [[agent.file]] write HOME/x
+    error[TK1110]: two [[agent.file]] sections write HOME/x
     "#);
     let nested = configured(&scene, "web/1", "deploy = ['true']");
-    assert_snapshot!(nested.run(&["agent", "--once"]).expect(1).stderr, @r#"error[TK1110]: host in [agent] is "web/1": character U+002F cannot be in the name of a znode"#);
+    assert_snapshot!(nested.run(&["agent", "--once"]).expect(1).stderr, @r#"error[TK1110]: host in [agent] is "web/1": character U+002F is not allowed in a znode name"#);
     assert_eq!(scene.session.children("/hosts"), Vec::<String>::new());
 }

@@ -46,7 +46,7 @@ fn a_lost_file_comes_back_from_what_was_deployed() {
     remove(&web, "shop.env");
     assert_snapshot!(words(&scene, &web, &web.stdout(&["agent", "--dry-run"])), @"
     web-1         runs <first>
-    would deploy  nothing: that is what it should run
+    would deploy  nothing: it is up to date
     would write   HOME/shop.env
     would run     /bin/sh -c ! test -e HOME/refuse
     would run     /bin/sh -c echo reloaded >> HOME/ran
@@ -96,7 +96,7 @@ fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
     web.file("shop.env", "edited");
     assert_eq!(
         monitor(1),
-        "<first>; HOME/shop.env differs from what it should be\n"
+        "<first>; HOME/shop.env was modified\n"
     );
 
     web.file("refuse", "");
@@ -177,8 +177,8 @@ fn a_place_or_a_script_that_cannot_work_fails_the_check() {
     error[TK1110]: cannot write HOME/directory: it is not a regular file
     error[TK1110]: cannot write HOME/script/below: not a directory
     error[TK1110]: cannot write HOME/circle: too many levels of symbolic links
-    error[TK1110]: two [[agent.file]] write HOME/link
-    error[TK1110]: [agent] names the command HOME/script, whose interpreter "/bin/sh\r" is not there
+    error[TK1110]: two [[agent.file]] sections write HOME/link
+    error[TK1110]: [agent] names the command HOME/script, whose interpreter "/bin/sh\r" does not exist
     "#);
 }
 
@@ -206,7 +206,7 @@ fn an_agent_waits_for_the_first_sync() {
     let web = configured(&scene, "web-1", "deploy = ['true']");
     let said = web.run(&["agent", "--once"]).expect(1).stderr;
     assert!(
-        said.contains("nothing was deployed: /hosts names no commit yet"),
+        said.contains("nothing was deployed: /hosts has no version yet"),
         "{said}"
     );
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);

@@ -90,21 +90,21 @@ fn a_sync_over_tls() {
         said.replace(&secure, "SECURE")
     };
     assert_snapshot!(said(&tls(strangers.ca_file().to_str().unwrap()), &secure), @"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: its certificate is not accepted: BadSignature
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: its certificate is not accepted: BadSignature
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
     ");
     assert_snapshot!(said(&tls("/absent.pem"), &secure), @"error[TK1110]: cannot read /absent.pem: No such file or directory (os error 2)");
     let garbage = scene.treekeeper.file("garbage.pem", "no certificate");
     assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: the authorities' file has no usable certificate");
     // Plain text to the TLS port, and TLS to the plain port.
     assert_snapshot!(said("", &secure), @"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: the server closed the connection
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: the server closed the connection
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
     ");
     let plain = zookeeper.address().replace("127.0.0.1", "localhost");
     assert_snapshot!(said(&good, &plain).replace(&plain, "PLAIN"), @"
-    error[TK1103]: cannot reach ZooKeeper at PLAIN: no server opens a session: the server closed the connection
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
+    error[TK1103]: cannot reach ZooKeeper at PLAIN: no server accepted a session: the server closed the connection
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
     ");
 }
 
@@ -121,8 +121,8 @@ fn a_server_with_another_name_is_refused() {
     let auth = tls(keys.ca_file().to_str().unwrap());
     let said = turned_away(&scene, &auth, &["sync", "-z", &secure]);
     assert_snapshot!(said.replace(&secure, "SECURE"), @r#"
-    error[TK1103]: cannot reach ZooKeeper at SECURE: no server opens a session: its certificate is not accepted: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server speaks TLS there, and that `ca` of [auth.tls] and the host's name fit its certificate
+    error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: its certificate is not accepted: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
     "#);
     assert!(!scene.session.exists("/hosts"));
 }
@@ -172,7 +172,7 @@ fn sasl() {
     let wrong = config(&format!("keeper:{CANARY}-wrong\n"));
     assert_snapshot!(run(&scene, &wrong, &["sync"], 1), @r"
     error[TK1105]: ZooKeeper refused the credentials
-    hint: check the credentials that [auth] names
+    hint: check the credentials in [auth]
     ");
     assert!(!scene.session.exists("/hosts"));
     let right = config(&format!("keeper:{CANARY}\n"));
@@ -196,7 +196,7 @@ fn sasl_that_the_servers_lack() {
     let file = scene.treekeeper.file("sasl", format!("keeper:{CANARY}\n"));
     let config = format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display());
     assert_snapshot!(run(&scene, &config, &["sync"], 1), @"
-    error[TK1134]: the servers took no credentials: they have no SASL, and the session would be anonymous
+    error[TK1134]: the servers ignored the credentials: SASL is not enabled, so the session would be anonymous
     hint: set up SASL on every server (authProvider.sasl and a JAAS file), or use `digest` in [auth]
     ");
     assert!(!scene.session.exists("/hosts"));
@@ -264,11 +264,11 @@ fn digest_with_the_creators_acl() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     assert_snapshot!(run(&scene, "", &["tree"], 1), @"
-    error[TK1104]: the tree is not complete: 1 znode may not be read
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    error[TK1104]: the tree is incomplete: no permission to read 1 znode
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     // The variable has the same effect as the file.
     let by_variable = Treekeeper::new(&connect, scene.repository.path())
@@ -304,11 +304,11 @@ fn settings_that_contradict_each_other() {
     let scene = Scene::new();
     let said = |config: &str| run(&scene, config, &["tree"], 1);
     assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: [auth] says acl = "creator", but there are no credentials to be the creator"#);
-    assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable that digest of [auth] names is not set");
+    assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable for digest of [auth] is not set");
     assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\n"), @"error[TK1110]: the secret of [auth] digest is not of the form user:password");
-    assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\nsasl = { env = 'HOME' }\n"), @"error[TK1110]: [auth] names digest and sasl: use one of them");
+    assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\nsasl = { env = 'HOME' }\n"), @"error[TK1110]: [auth] sets both digest and sasl: use only one");
     assert_snapshot!(said(&format!("[auth]\ndigest = 'keeper:{CANARY}'\n")), @r#"
-    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: this is not what [auth] takes; it may be secret and is not shown
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
     hint: name where the secret is: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
@@ -345,8 +345,8 @@ fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    error[TK1104]: ZooKeeper denies writing /a/h; 3 of 4 batches are in the tree, which is marked as incomplete
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth]); the next sync repairs it: `treekeeper sync`
+    error[TK1104]: ZooKeeper denies writing /a/h; 3 of 4 batches were applied, which is marked as incomplete
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]; run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.session.json("/hosts")["version"], false);
     wait(

@@ -21,7 +21,7 @@ fn overwritten() -> Scene {
     let said = scene.said(&["sync", "--quiet"]);
     assert_eq!(
         said,
-        "Saved 3 znodes in backup 2: `treekeeper restore 2` puts the data back.\n"
+        "Saved 3 znodes in backup 2; `treekeeper restore 2` restores the data.\n"
     );
     scene
 }
@@ -48,7 +48,7 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
     let scene = overwritten();
     let shown = scene.printed(&["history", "show", "2"]);
     assert_snapshot!(&shown[shown.find("It backed").unwrap()..], @"
-    It backed up 3 znodes, which `treekeeper restore 2` puts back:
+    It backed up 3 znodes, which `treekeeper restore 2` restores:
       ~ /app (10 bytes)
       - /app/theirs (0 bytes)
       - /app/theirs/blob (10 bytes)
@@ -69,10 +69,10 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
     assert_eq!(scene.session.get("/app/theirs/blob"), BYTES);
     assert_eq!(scene.session.json("/app")["n"], 1);
     assert_snapshot!(scene.said(&["restore", "2"]), @"
-    Saved 1 znode in backup 4: `treekeeper restore 4` puts the data back.
-    note: /app is managed: what differs from <second short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
+    note: /app is managed: any difference from <second short> there is drift, and a later sync reverts it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Healing of the restored znodes is paused until TIME.
+    Self-healing of the restored znodes is paused until TIME.
     ");
     assert_eq!(scene.session.text("/app"), "{ \"n\": 7 }");
     assert!(scene.printed(&["status"]).contains("restored from backup 2"));
@@ -109,7 +109,7 @@ fn what_cannot_be_restored_is_named() {
     let part = &scene.session.children("/treekeeper/backups")[0];
     let part = format!("/treekeeper/backups/{part}");
     scene.session.set(&part, &scene.session.get(&part));
-    assert_snapshot!(scene.refusal(&["restore", "2"], 1), @"error[TK1120]: a part of backup 2 is missing, or was changed after it was written");
+    assert_snapshot!(scene.refusal(&["restore", "2"], 1), @"error[TK1120]: part of backup 2 is missing, or was modified after it was written");
 }
 
 #[test]
@@ -169,9 +169,9 @@ fn a_command_goes_on_without_a_backup_and_says_so() {
     };
     assert_snapshot!(repaired(&["--no-backup"]), @"warning: no backup of 1 overwritten znode: the backup was declined");
     scene.configure("[backup]\nbytes_max = 0\n");
-    assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: backups are off ([backup] bytes_max = 0)");
+    assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: backups are disabled ([backup] bytes_max = 0)");
     scene.configure("[backup]\nbytes_max = 1000\n");
-    assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: the backup does not fit into the 1000 bytes of [backup] bytes_max");
+    assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: the backup exceeds the 1000 bytes of [backup] bytes_max");
     scene.configure("");
     let read_only = [Acl::anyone(Permissions::READ)];
     wait(

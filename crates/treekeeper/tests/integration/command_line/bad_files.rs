@@ -44,7 +44,7 @@ fn a_syntax_error_in_one_of_ten_files() {
     assert_snapshot!(refused(&files), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> 6.zk:3:3
       |
     3 |   what is this
@@ -65,14 +65,14 @@ fn several_errors_are_all_reported() {
     assert_snapshot!(refused(&files), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0103]: this indent fits no line above
+    error[TK0103]: the indentation matches no earlier line
      --> a.zk:3:1
       |
     3 |   m = 2
       | ^^
-      = help: the lines above allow an indent of 0, or a deeper one than the last line's
+      = help: indent by 0, or deeper than the previous line
 
-    error[TK0106]: the property x is there already
+    error[TK0106]: the property x is already defined
      --> b.zk:3:3
       |
     3 |   x = 2
@@ -83,7 +83,7 @@ fn several_errors_are_all_reported() {
       |   - first here
       = help: keep one of the two lines
 
-    error[TK0105]: the node /b is there already
+    error[TK0105]: the znode /b is already defined
      --> b.zk:4:1
       |
     4 | /b
@@ -92,14 +92,14 @@ fn several_errors_are_all_reported() {
       |
     1 | /b
       | -- first here
-      = help: put everything of the node below one line
+      = help: merge the two definitions
 
-    error[TK0107]: this property belongs to no node
+    error[TK0107]: this property does not belong to a znode
      --> c.zk:1:1
       |
     1 | n = 1
       | ^^^^^
-      = help: indent it below the node that it belongs to; the root can have no properties
+      = help: indent it below its znode; the root cannot have properties
 
     error: the tree files have 4 errors; nothing was written
     ");
@@ -110,7 +110,7 @@ fn one_root_in_two_files() {
     assert_snapshot!(refused(&[("a.zk", "/a\n  n = 1\n"), ("b.zk", "/b\n/a\n  m = 1\n")]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0302]: the top-level node /a is defined by two .zk files
+    error[TK0302]: the top-level znode /a is defined in two .zk files
      --> b.zk:2:1
       |
     2 | /a
@@ -119,7 +119,7 @@ fn one_root_in_two_files() {
       |
     1 | /a
       | -- first defined here
-      = help: join the two definitions, or rename this file to .zkx to lay it over the other
+      = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -150,12 +150,12 @@ fn reserved_roots() {
     assert_snapshot!(refused(&[("a.zk", "/a\n"), ("r.zk", "/hosts\n  version = 1\n")]), @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0301]: the top-level node /hosts is reserved
+    error[TK0301]: the top-level znode /hosts is reserved
      --> r.zk:1:1
       |
     1 | /hosts
-      | ^^^^^^ no tree file may define it
-      = help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+      | ^^^^^^ cannot be defined in a tree file
+      = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -194,7 +194,7 @@ fn a_submodule_named_like_a_tree_file() {
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1207]: b.zk is a submodule, not a regular file
-    hint: rename b.zk so that it doesn't end in .zk or .zkx
+    hint: rename b.zk so that it does not end in .zk or .zkx
     ");
 }
 
@@ -204,7 +204,7 @@ fn a_directory_named_like_a_tree_file() {
     INFO VCS Version: <bad>
     INFO ZK Version: initial
     error[TK1207]: b.zk is a directory, not a regular file
-    hint: rename b.zk so that it doesn't end in .zk or .zkx
+    hint: rename b.zk so that it does not end in .zk or .zkx
     ");
 }
 
@@ -222,7 +222,7 @@ fn a_file_that_is_not_utf8() {
     assert_snapshot!(said, @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK0110]: the file is not UTF-8: byte 18 begins no character
+    error[TK0110]: the file has invalid UTF-8 at byte 18
      --> b.zk:3:8
       |
     3 |   # caf�
@@ -238,33 +238,33 @@ fn names_that_the_server_refuses() {
     assert_snapshot!(refused(&[("a.zk", "/a\n  /b\u{1f600}\n  /c\u{7f}\n  /..\n  /d\u{202e}\n")]), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0108]: a node's name cannot hold the character U+1F600
+    error[TK0108]: a znode name cannot contain the character U+1F600
      --> a.zk:2:5
       |
     2 |   /b😀
       |     ^
-      = help: ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; treekeeper also those that hide or reorder text
+      = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
 
-    error[TK0108]: a node's name cannot hold the character U+007F
+    error[TK0108]: a znode name cannot contain the character U+007F
      --> a.zk:3:5
       |
     3 |   /c\u{7f}
       |     ^^^^^^
-      = help: ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; treekeeper also those that hide or reorder text
+      = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
 
-    error[TK0109]: a node cannot be called ".."
+    error[TK0109]: a znode cannot be named ".."
      --> a.zk:4:4
       |
     4 |   /..
       |    ^^
-      = help: only the targets of links may hold . and ..
+      = help: . and .. are allowed only in link targets
 
-    error[TK0108]: a node's name cannot hold the character U+202E
+    error[TK0108]: a znode name cannot contain the character U+202E
      --> a.zk:5:5
       |
     5 |   /d\u{202e}
       |     ^^^^^^^^
-      = help: ZooKeeper refuses control characters and all above U+D7FF but U+F900 to U+FFEF; treekeeper also those that hide or reorder text
+      = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
 
     error: the tree files have 4 errors; nothing was written
     "#);
@@ -279,12 +279,12 @@ fn data_over_the_limit() {
     assert_snapshot!(refused(&[("a.zk", &format!("/a\n  /b\n{}", lines.replace("  p", "    p")))]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0406]: the node's data have 1050041 bytes, 1040000 are allowed
+    error[TK0406]: the znode's data has 1050041 bytes; the limit is 1040000
      --> a.zk:2:3
       |
     2 |   /b
       |   ^^
-      = help: spread the properties over several nodes, or raise `limits.node_data_bytes`
+      = help: spread the properties over several znodes, or raise `limits.node_data_bytes`
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -297,7 +297,7 @@ fn a_line_over_the_limit() {
     assert_snapshot!(said.replace(&"x".repeat(40), "x*40"), @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK0402]: the line has 2100008 bytes, 2097152 are allowed
+    error[TK0402]: the line has 2100008 bytes; the limit is 2097152
      --> a.zk:2:3
       |
     2 |   p = 'x*40x*40xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -320,12 +320,12 @@ fn code_in_a_value_is_never_run() {
     assert_snapshot!(scene.refusal(&["sync"], 1), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK0203]: a call is not evaluated
+    error[TK0203]: function calls are not supported
      --> a.zk:2:7
       |
     2 |   n = __import__('os').system('touch HOME/touched')
       |       ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-      = help: only values and operators are evaluated, never calls
+      = help: use only literal values and operators
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -367,7 +367,7 @@ fn overlays_that_contradict_each_other() {
       |
     2 |   n = 2
       |   - first set here
-      = help: leave the property to one of the two files
+      = help: set the property in only one of the two files
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -380,7 +380,7 @@ fn force_does_not_lift_a_wrong_file() {
     assert_snapshot!(scene.refusal(&["sync", "--force", "--repair"], 1), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> a.zk:1:1
       |
     1 | what is this
@@ -391,7 +391,7 @@ fn force_does_not_lift_a_wrong_file() {
     ");
     let planned = scene.treekeeper.run(&["plan"]).expect(1);
     assert_snapshot!(scene.both(&planned), @r"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> a.zk:1:1
       |
     1 | what is this
@@ -404,7 +404,7 @@ fn force_does_not_lift_a_wrong_file() {
     assert_snapshot!(scene.both(&dry), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> a.zk:1:1
       |
     1 | what is this

@@ -34,11 +34,11 @@ fn a_command_that_does_not_succeed_refuses_the_sync() {
     refused[TK1021]: the [[before_sync]] command sh ended with exit status: 9
       n is too large
       token=•••
-    hint: fix what the command reports, or change [[before_sync]] in the configuration
+    hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration
     ");
     assert_snapshot!(refusal("sleep 60", "timeout = \"1s\"\n"), @"
-    refused[TK1021]: the [[before_sync]] command sh took longer than 1 s
-    hint: fix what the command reports, or change [[before_sync]] in the configuration
+    refused[TK1021]: the [[before_sync]] command sh timed out after 1 s
+    hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration
     ");
     scene("exit 1", "paths = [\"/b/**\"]\n").said(&["sync"]);
 }

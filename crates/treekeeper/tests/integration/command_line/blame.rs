@@ -30,7 +30,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     commit  <second>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <second> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
     assert_snapshot!(scene.printed(&["blame", "/crm", "password"]), @r"
     /crm  password = •••
@@ -38,7 +38,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     commit  <first>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <second> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
     assert_snapshot!(scene.printed(&["blame", "/crm"]), @r"
     /crm
@@ -47,7 +47,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     commit  <first>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <second> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
       password = •••  (a.zk:4)
       threads = 2  (o.zkx:2 (overlay))
       type = 'jvm'  (a.zk:2)
@@ -143,11 +143,11 @@ fn what_no_file_defines_is_reported() {
     scene.session.create("/crm/extra", b"{\"x\":1}");
     scene.session.create_ephemeral("/crm/providers/a", b"{}");
     scene.treekeeper.run(&["set", "/crm", "colour='red'"]).expect(0);
-    assert_snapshot!(printed(&["/scratch"]), @"No file of <second short> defines /scratch: it is not managed, and never written.");
-    assert_snapshot!(printed(&["/crm/extra"]), @"No file of <second short> defines /crm/extra: it was created elsewhere: `treekeeper plan` shows whether the next sync deletes it.");
-    assert_snapshot!(printed(&["/crm/providers/a"]), @"No file of <second short> defines /crm/providers/a: it is ephemeral: session 0xSESSION made it, and it goes with it.");
-    assert_snapshot!(printed(&["/hosts"]), @"No file of <second short> defines /hosts: it is reserved: treekeeper, hosts or locks keep it.");
-    assert_snapshot!(printed(&["/crm", "colour"]), @"No file of <second short> sets colour of /crm: it was set elsewhere, and `treekeeper plan` shows whether the next sync removes it.");
+    assert_snapshot!(printed(&["/scratch"]), @"No file in <second short> defines /scratch: it is not managed, so treekeeper never writes it.");
+    assert_snapshot!(printed(&["/crm/extra"]), @"No file in <second short> defines /crm/extra: it was created outside git: `treekeeper plan` shows whether the next sync deletes it.");
+    assert_snapshot!(printed(&["/crm/providers/a"]), @"No file in <second short> defines /crm/providers/a: it is an ephemeral znode of session 0xSESSION, and disappears with that session.");
+    assert_snapshot!(printed(&["/hosts"]), @"No file in <second short> defines /hosts: it is reserved for treekeeper, hosts or locks.");
+    assert_snapshot!(printed(&["/crm", "colour"]), @"No file in <second short> sets colour of /crm. It was set outside git, and `treekeeper plan` shows whether the next sync removes it.");
     assert_snapshot!(printed(&["/scratch", "--json"]), @r#"
     {
       "codes": [],
@@ -162,7 +162,7 @@ fn what_no_file_defines_is_reported() {
     "#);
     scene.commit("none", &[("b.zk", "/b\n")]);
     scene.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(printed(&["/crm"]), @"No file of <none short> defines /crm: an earlier commit defined it: `treekeeper sync --repair --prune-roots` deletes it.");
+    assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined it: `treekeeper sync --repair --prune-roots` deletes it.");
 }
 
 #[test]
@@ -170,19 +170,19 @@ fn what_is_nowhere_is_refused() {
     let scene = scene();
     assert_snapshot!(scene.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
     assert_snapshot!(scene.refusal(&["blame", "/crm", "colour"], 1), @r"
-    error[TK1119]: /crm has no property colour, neither in the files nor live
-    hint: see which it has: `treekeeper blame /crm`
+    error[TK1119]: /crm has no property colour, either in the files or live
+    hint: list its properties with `treekeeper blame /crm`
     ");
-    assert_snapshot!(scene.refusal(&["blame", "crm"], 64), @r#"error: "crm" is not a znode's path: it does not start with /"#);
+    assert_snapshot!(scene.refusal(&["blame", "crm"], 64), @r#"error: "crm" is not a valid znode path: it does not start with /"#);
     let wrong = scene.commit("wrong", &[("a.zk", "/crm\n  n = \n")]);
     assert_snapshot!(scene.refusal(&["blame", "/crm", "--revision", &wrong], 1), @r"
     error: the tree files of <wrong short> have 1 error
-    hint: see them: `treekeeper plan --revision <wrong short>`
+    hint: list them with `treekeeper plan --revision <wrong short>`
     ");
     let empty = Scene::new();
     empty.commit("only", &[("a.zk", BASE)]);
     assert_snapshot!(empty.refusal(&["blame", "/crm"], 1), @r"
     error[TK1205]: no commit is deployed
-    hint: name one: `treekeeper blame PATH --revision REV`
+    hint: pass a commit: `treekeeper blame PATH --revision REV`
     ");
 }

@@ -57,7 +57,7 @@ fn drift_of_every_source_goes_to_its_layer() {
     );
     scene.configure("[git]\npath = ['base', 'envs/prod']\n");
     scene.said(&["sync"]);
-    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 0)), @"Nothing to capture: the live tree is as <first short> has it.");
+    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 0)), @"Nothing to capture: the live tree matches <first short>.");
     let session = &scene.session;
     session.set("/crm", br#"{"host":"db2","threads":4}"#);
     session.delete("/crm/old");
@@ -167,12 +167,12 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
     created /configs/file/child (trees/solr/file, trees/solr/file/.znode-data, trees/solr/file/child)
     Captured 3 znodes in 5 files.
     warning: git ignores trees/solr/c.log: add it with `git add --force`
-    warning: /config/shop/binary was created, and is not captured: its data are not UTF-8
-    warning: /configs/.git was created, and is not captured: git keeps no file of this name
-    warning: /configs/a.xml was changed, and is not captured: /configs/a.xml is not well-formed XML: there is no complete root element
-    warning: /configs/b.txt was changed, and is not captured: the working copy has a different change to it, which is not deployed
-    error[TK1150]: the drift of 4 znodes is not captured
-    hint: `treekeeper diff` shows it; edit the files by hand, or let a sync revert it
+    warning: /config/shop/binary was created, but cannot be captured: its data is not UTF-8
+    warning: /configs/.git was created, but cannot be captured: git cannot store a file with this name
+    warning: /configs/a.xml was changed, but cannot be captured: /configs/a.xml is not well-formed XML: there is no complete root element
+    warning: /configs/b.txt was changed, but cannot be captured: the working copy has a different change to it, which is not deployed
+    error[TK1150]: the drift of 4 znodes was not captured
+    hint: `treekeeper diff` shows it; edit the files manually, or let a sync revert it
     ");
     let text = |name: &str| fs::read_to_string(file(name)).unwrap();
     assert_eq!(text("shop.yaml"), "# Mine\na: 2\nb: mine\n");

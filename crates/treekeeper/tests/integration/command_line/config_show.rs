@@ -222,7 +222,7 @@ fn a_wrong_file_is_reported_as_everywhere() {
     let output = treekeeper.run(&["config", "show"]).expect(1);
     assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
     assert_snapshot!(output.stderr.replace(&home(&treekeeper), "HOME"), @r#"
-    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: this is not what [auth] takes; it may be secret and is not shown
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
     hint: name where the secret is: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
@@ -267,9 +267,9 @@ fn a_check_reports_everything_that_cannot_be_used() {
     assert_snapshot!(said, @r#"
     warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
     error[TK1110]: lock_wait = "long" is not a duration such as "30s"
-    error[TK1201]: refused the git URL "ftp://git.example.com/trees.git": what precedes :// is not a transport of treekeeper; allowed are ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH and a local path
-    error[TK1110]: serve.poll and serve.rescan are at least 1s
-    error[TK1110]: the environment variable that [webhook] names is not set
+    error[TK1201]: refused the git URL "ftp://git.example.com/trees.git": its scheme is not supported; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path
+    error[TK1110]: serve.poll and serve.rescan must be at least 1s
+    error[TK1110]: the environment variable for [webhook] is not set
     error[TK1110]: agent.timeout = "long" is not a duration such as "30s"
     "#);
     let treekeeper = treekeeper.with_environment("TREEKEEPER_REPAIR", "yes");
@@ -284,7 +284,7 @@ fn a_check_reports_everything_that_cannot_be_used() {
     let said = secret.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @r#"
     warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
-    error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: this is not what auth.digest takes; it may be secret and is not shown
+    error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: invalid value for auth.digest; it is not shown because it may be a secret
     "#);
 }
 

@@ -41,12 +41,12 @@ fn what_is_not_there_is_reported() {
     assert_snapshot!(scene.refusal(&["get", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
     assert_snapshot!(scene.refusal(&["get", "/app", "colour"], 1), @"error[TK1119]: /app has no property colour");
     assert_snapshot!(scene.refusal(&["get", "/loop", "bad"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
-    assert_snapshot!(scene.refusal(&["resolve", "/loop/a"], 1), @"error[TK1118]: links lead in a circle: /loop/a -> /loop/b -> /loop/a");
+    assert_snapshot!(scene.refusal(&["resolve", "/loop/a"], 1), @"error[TK1118]: circular links: /loop/a -> /loop/b -> /loop/a");
     assert_snapshot!(scene.refusal(&["resolve", "/app/nothing"], 1), @"error[TK1106]: there is no znode /app/nothing");
     assert_snapshot!(scene.refusal(&["tree", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
     assert_snapshot!(scene.refusal(&["export", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
-    assert_snapshot!(scene.refusal(&["get", "app"], 64), @r#"error: "app" is not a znode's path: it does not start with /"#);
-    assert_snapshot!(scene.refusal(&["tree", "app"], 64), @r#"error: "app" is not a znode's path: it does not start with /"#);
+    assert_snapshot!(scene.refusal(&["get", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
+    assert_snapshot!(scene.refusal(&["tree", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
     assert_snapshot!(scene.refusal(&["tree", "/a//b"], 1), @"error[TK1106]: there is no znode /a/b");
 }
 
@@ -55,13 +55,13 @@ fn a_znode_is_no_directory_of_the_repository() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     let file = scene.treekeeper.file("b.zk", "/b\n").display().to_string();
     assert_snapshot!(scene.refusal(&["import", &file, "--path", "/app"], 64), @"
-    error: --path names a directory of the repository, which this command doesn't read
-    hint: the znode to import below is `--at PATH`
+    error: --path selects a directory of the repository, which this command does not read
+    hint: use `--at PATH` to choose the parent znode
     ");
     scene.refusal(&["--path", "sub", "import", &file], 64);
     assert_snapshot!(scene.refusal(&["tree", "--path", "/app"], 64), @"
-    error: --path names a directory of the repository, which this command doesn't read
-    hint: give the znode's path alone, without `--path`
+    error: --path selects a directory of the repository, which this command does not read
+    hint: pass the znode path as an argument, without `--path`
     ");
     scene.treekeeper.run(&["--path", "sub", "tree", "/app"]).expect(0);
 }
@@ -70,15 +70,15 @@ fn a_znode_is_no_directory_of_the_repository() {
 fn set_changes_properties_and_leaves_the_others() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     assert_snapshot!(scene.said(&["set", "/app", "threads=4", "colour='red'"]), @"
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
-    note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
+    note: /app is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
     assert_snapshot!(scene.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
     assert_snapshot!(scene.said(&["set", "/app/main", "port = 1"]), @"
-    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
-    note: /db is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
+    note: /db is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.printed(&["get", "/db"]), @r#"{"port":1}"#);
@@ -88,11 +88,11 @@ fn set_changes_properties_and_leaves_the_others() {
 fn set_refuses_what_it_must() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     assert_snapshot!(scene.refusal(&["set", "/hosts", "version='x'"], 3), @"
-    refused[TK1010]: the version is not set like a property
+    refused[TK1010]: the version cannot be set as a property
     hint: use `treekeeper stop`, `resume VERSION` or `pause`
     ");
-    assert_snapshot!(scene.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and not written by hand");
-    assert_snapshot!(scene.refusal(&["set", "/ZktoolsLocks", "x=1"], 3), @"refused[TK1010]: /ZktoolsLocks is reserved and not written by hand");
+    assert_snapshot!(scene.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and cannot be edited");
+    assert_snapshot!(scene.refusal(&["set", "/ZktoolsLocks", "x=1"], 3), @"refused[TK1010]: /ZktoolsLocks is reserved and cannot be edited");
     assert_snapshot!(scene.refusal(&["set", "/nowhere", "x=1"], 1), @"error[TK1106]: there is no znode /nowhere");
     assert_snapshot!(scene.refusal(&["set", "/app", "x"], 64), @r#"error: "x" is not of the form KEY=EXPR"#);
     assert_snapshot!(scene.refusal(&["set", "/app", "=1"], 64), @r#"error: "=1" has no key before the ="#);
@@ -125,8 +125,8 @@ fn set_on_hosts_and_their_nodes() {
 fn links_are_set_where_they_are_named() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     assert_snapshot!(scene.said(&["ln", "/db/one", "/app/first"]), @"
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
-    note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
+    note: /app is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     scene.said(&["ln", "/db/", "/app/one"]);
@@ -134,13 +134,13 @@ fn links_are_set_where_they_are_named() {
     assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"far =>":"/db port","first ->":"/db/one","main ->":"/db","name":"x","one ->":"/db/one","relative ->":"../db","threads":3,"type":"service"}"#);
     assert_snapshot!(scene.printed(&["resolve", "/app/first"]), @"/db/one");
     assert_snapshot!(scene.printed(&["resolve", "/app/relative/one"]), @"/db/one");
-    assert_snapshot!(scene.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target are not empty and hold no blanks");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" does not name a link: give the path of a znode, a slash, and the link's name"#);
+    assert_snapshot!(scene.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target must not be empty or contain spaces");
+    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" is not a link path: expected a znode path, a slash and the link's name"#);
     assert_snapshot!(scene.refusal(&["ln", "/db", "/nowhere/x"], 1), @r"
     error[TK1106]: there is no znode /nowhere
     hint: create it first, or correct the path
     ");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/hosts-lock/x"], 3), @"refused[TK1010]: /hosts-lock is reserved and not written by hand");
+    assert_snapshot!(scene.refusal(&["ln", "/db", "/hosts-lock/x"], 3), @"refused[TK1010]: /hosts-lock is reserved and cannot be edited");
 }
 
 #[test]
@@ -191,18 +191,18 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
     + /app/new
     - /app/web
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    note: 2 znodes would be backed up first, since git cannot give the data back
+    note: 2 znodes would be backed up first, because the data is not in git
     ");
     assert_eq!(scene.freeze(), before);
     assert_snapshot!(scene.said(&["import", file]), @"
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
-    note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
+    note: /app is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 1 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.children("/app"), ["new", "web"]);
     assert_snapshot!(scene.said(&["import", file, "--trim"]), @"
-    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
-    note: /app is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
+    note: /app is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 0 changed, 1 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.children("/app"), ["new"]);
@@ -217,7 +217,7 @@ fn an_import_is_refused_like_a_sync() {
         scene.refusal(&[&["import", file.to_str().unwrap()], arguments].concat(), status)
     };
     assert_snapshot!(import("/app\n  what is this\n", &[], 1), @"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> HOME/f.zk:2:3
       |
     2 |   what is this
@@ -227,16 +227,16 @@ fn an_import_is_refused_like_a_sync() {
     error: the tree files have 1 error; nothing was written
     ");
     assert_snapshot!(import("/hosts\n", &[], 1), @"
-    error[TK0301]: the top-level node /hosts is reserved
+    error[TK0301]: the top-level znode /hosts is reserved
      --> HOME/f.zk:1:1
       |
     1 | /hosts
-      | ^^^^^^ no tree file may define it
-      = help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+      | ^^^^^^ cannot be defined in a tree file
+      = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
     error: the tree files have 1 error; nothing was written
     ");
-    assert_snapshot!(import("/x\n", &["--at", "/hosts"], 3), @"refused[TK1010]: /hosts is reserved and not written by hand");
+    assert_snapshot!(import("/x\n", &["--at", "/hosts"], 3), @"refused[TK1010]: /hosts is reserved and cannot be edited");
     assert_snapshot!(import("/x\n", &["--at", "/nowhere"], 1), @"error[TK1113]: /nowhere does not exist, and no file defines it");
     assert_snapshot!(scene.refusal(&["import", "absent.zk"], 1), @"error: cannot read absent.zk: No such file or directory (os error 2)");
     let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
@@ -244,29 +244,29 @@ fn an_import_is_refused_like_a_sync() {
     assert_snapshot!(import("/x\n", &[], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
-    hint: `treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it hangs: `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE`
+    hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
-    hint: `treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it hangs: `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE`
+    hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();
     scene.said(&["stop", "--reason", "fire"]);
     assert_snapshot!(import("/x\n", &[], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: an operator lifts it with `treekeeper resume`
+    hint: lift the stop with `treekeeper resume`
     ");
     assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: an operator lifts it with `treekeeper resume`
+    hint: lift the stop with `treekeeper resume`
     ");
     assert_snapshot!(scene.refusal(&["ln", "/db", "/app/l"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: an operator lifts it with `treekeeper resume`
+    hint: lift the stop with `treekeeper resume`
     ");
 }
 
@@ -279,11 +279,11 @@ fn an_import_has_the_delete_budget() {
     assert_snapshot!(scene.refusal(&["import", file, "--trim"], 3), @"
     refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 30 of 31 znodes, 97 %
-    hint: read the plan (`--dry-run`), then allow it once: add `--allow-delete 30`
+    hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
     ");
     assert_snapshot!(scene.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
-    Saved 30 znodes in backup 2: `treekeeper restore 2` puts the data back.
-    note: /a is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 30 znodes in backup 2; `treekeeper restore 2` restores the data.
+    note: /a is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 0 changed, 30 deleted in 1 transaction.
     ");
 }
@@ -354,8 +354,8 @@ fn the_live_tree_as_json() {
 fn an_export_that_no_tree_file_may_hold_says_so() {
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.session.create("/agent-locks", b"");
-    let hint = "hint: no tree file may define /ZktoolsLocks, /agent-locks, /hosts: take that out, or export one top-level \
-                znode at a time, such as `treekeeper export /crm`\n";
+    let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove that part, or \
+     export one top-level znode at a time, such as `treekeeper export /crm`\n";
     assert_eq!(scene.said(&["export"]), hint);
     assert_eq!(scene.said(&["export", "--output", "all.zk"]), hint);
     assert_eq!(scene.said(&["export", "-q"]), "");
@@ -380,7 +380,7 @@ fn raw_data_are_printed_and_replaced_byte_by_byte() {
         refused(&["get", "--raw", "--quiet", "/none"], 1),
     ].join(""), @"
     error[TK1106]: there is no znode /none
-    refused[TK1010]: /hosts is reserved and not written by hand
+    refused[TK1010]: /hosts is reserved and cannot be edited
     error: cannot read none: No such file or directory (os error 2)
     error[TK1106]: there is no znode /none
     ");

@@ -83,9 +83,9 @@ fn the_whole_story() {
     let longest = output.stdout.lines().map(|line| line.chars().count()).max();
     assert!(longest <= Some(100), "a terminal would break {longest:?} columns");
     assert_snapshot!(words(&output.stdout), @r#"
-    treekeeper keeps a ZooKeeper tree equal to files in git.
+    treekeeper keeps a ZooKeeper tree in sync with files in git.
     This demo runs on an in-memory ZooKeeper at 127.0.0.1:PORT.
-    Its git repository is new, and both go at the end.
+    It uses a temporary git repository, and cleans up at the end.
 
     1. The tree is a file in git
        It says which znodes there should be, and which properties they hold.
@@ -145,7 +145,7 @@ fn the_whole_story() {
        ...
        ERROR Version mismatch detected, can't resync since host web-2 has not converged (HEX -> HEX)
        refused[TK1002]: 1 host has not converged
-       hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+       hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
        # exit code 4
        # web-2 has caught up
        $ treekeeper sync
@@ -156,8 +156,8 @@ fn the_whole_story() {
     5. The live tree is edited by hand
        A plan shows the drift, and a repair puts back what git says.
        $ treekeeper set /shop workers=99
-       Saved 1 znode in backup 4: `treekeeper restore 4` puts the data back.
-       note: /shop is managed: what differs from 7e2d130a2ea5 there is drift, and a later sync undoes it
+       Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
+       note: /shop is managed: any difference from 7e2d130a2ea5 there is drift, and a later sync reverts it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
        Plan for commit 7e2d130a2ea5:
@@ -166,8 +166,8 @@ fn the_whole_story() {
            ~ workers = 99 -> 4
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
-       note: 1 znode would be backed up first, since git cannot give the data back
-       hint: a plain sync changes none of this, since the cluster is at 7e2d130a2ea5 already: `treekeeper sync --repair` does
+       note: 1 znode would be backed up first, because the data is not in git
+       hint: the cluster is already at 7e2d130a2ea5, so a plain sync changes nothing; use `treekeeper sync --repair`
        $ treekeeper sync --repair
        ...
        Synced to 7e2d130a2ea5: 0 created, 1 changed, 0 deleted in 1 transaction.
@@ -183,13 +183,13 @@ fn the_whole_story() {
            ~ pool = 20 -> 10
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 63 bytes).
        Rolled back to dd41396ab4cf: 0 created, 1 changed, 0 deleted in 1 transaction.
-       The cluster is pinned at dd41396ab4cf: a plain sync is refused.
+       The cluster is pinned at dd41396ab4cf, which blocks a plain sync.
        hint: `treekeeper unpin` lets the next sync deploy the newest commit
        # both hosts follow
        $ treekeeper sync
        ...
        refused[TK1006]: the cluster is pinned at dd41396ab4cf by MACHINE since TIME
-       hint: ask whoever pinned it; `treekeeper unpin` lifts it, and the next sync then deploys the newest commit
+       hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
        # exit code 3
        $ git revert --no-edit HEAD
        [main 0d4e8cd] Revert "A bigger pool"
@@ -210,7 +210,7 @@ fn the_whole_story() {
        Synced to c9bf836b261b: 0 created, 1 changed, 0 deleted in 1 transaction.
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
-       ALL STOP, by web-1 since TIME: c9bf836b261b failed: /bin/sh ended with exit code 1: no workers. 1 host reports an error. `treekeeper resume` would deploy c9bf836b261b again.
+       ALL STOP, by web-1 since TIME: c9bf836b261b failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy c9bf836b261b.
        failed    c9bf836b261b on web-1
        next      roll back to 0d4e8cd6f696:
            `treekeeper rollback 0d4e8cd6f696 --force`
@@ -218,9 +218,9 @@ fn the_whole_story() {
        version   None
        deployed  c9bf836b261b by MACHINE at TIME
        drift     none
-       branch    is deployed, as of 0s ago (--fetch asks git)
+       branch    is deployed (fetched 0s ago; --fetch refreshes)
        lock      free
-       host      web-1  0d4e8cd6f696  error: /bin/sh ended with exit code 1
+       host      web-1  0d4e8cd6f696  error: /bin/sh exited with code 1
        host      web-2  0d4e8cd6f696
        $ git revert --no-edit HEAD
        [main b36760c] Revert "No workers"
@@ -250,7 +250,7 @@ fn the_whole_story() {
       treekeeper demo -z HOST:PORT        runs on a real ZooKeeper, and cleans up
       treekeeper validate DIR             checks your tree files, without a server
       treekeeper dev-server --import DIR  serves them in memory, for tests
-    README.md says how to install it and where to read on.
+    See README.md for installation and the manual.
     "#);
 }
 
@@ -349,7 +349,7 @@ fn after_an_interruption_it_leaves_nothing() {
     assert_eq!(session.children("/").len(), 1, "it plays below one znode");
     demo.signal("-INT");
     std::fs::write(go_on, "").unwrap();
-    let said = "The demo was interrupted; what it had made is removed.\n";
+    let said = "The demo was interrupted, and has cleaned up.\n";
     assert_eq!(demo.finish(), (130, said.to_owned()));
     assert_eq!(session.children("/"), [""; 0]);
     stage.assert_left_nothing();
@@ -383,20 +383,20 @@ fn what_is_missing_is_reported() {
     let empty = stage.place.place("empty").display().to_string();
     let without_git = Stage::new().with_environment("PATH", &empty);
     assert_snapshot!(without_git.treekeeper.run(&["demo"]).expect(1).stderr, @r"
-    error[TK1202]: couldn't find the git command
-    hint: install git, or put its directory into PATH
+    error[TK1202]: cannot find the git command
+    hint: install git, or add its directory to PATH
     ");
 
     let nowhere = Treekeeper::offline().with_environment("TMPDIR", "/nonexistent");
     assert_snapshot!(words(&nowhere.run(&["demo"]).expect(1).stderr), @r"
     error: cannot write /nonexistent/treekeeper-demo-NAME: No such file or directory (os error 2)
-    hint: the demo needs a directory for temporary files: name another one in TMPDIR
+    hint: the demo needs a temporary directory: set TMPDIR to a writable one
     ");
 
     let chroot = format!("{}/absent", Server::shared().address());
     assert_snapshot!(stage.treekeeper.run(&["demo", "-z", &chroot]).expect(1).stderr, @r"
     error[TK1107]: the chroot /absent does not exist
-    hint: create it: `zkCli.sh create /absent`, or correct the connection string
+    hint: create it with `zkCli.sh create /absent`, or correct the connection string
     ");
     stage.assert_left_nothing();
 }

@@ -121,8 +121,8 @@ fn a_client_that_outlives_it_is_reported_by_the_next_one_that_its_session_is_gon
 fn other_machines_are_let_in_only_if_reported() {
     let offline = Treekeeper::offline();
     assert_snapshot!(refusal(&offline, &["--listen", "0.0.0.0:0"], 64), @r"
-    error: other machines can reach 0.0.0.0:0, and this server lets everybody read and write everything
-    hint: listen at 127.0.0.1, or add --allow-remote in a network that you trust
+    error: other machines can reach 0.0.0.0:0, and this server has no access control
+    hint: listen on 127.0.0.1, or add --allow-remote on a trusted network
     ");
     let mut server = Foreground::start(
         &offline,
@@ -135,14 +135,14 @@ fn other_machines_are_let_in_only_if_reported() {
 fn an_address_that_is_none_or_taken_is_reported() {
     let offline = Treekeeper::offline();
     assert_snapshot!(refusal(&offline, &["--listen", "nonsense"], 64), @r#"
-    error: cannot listen at "nonsense": invalid socket address
-    hint: give an address and a port, such as 127.0.0.1:2181 or [::1]:0
+    error: cannot listen on "nonsense": invalid socket address
+    hint: use an address and a port, such as 127.0.0.1:2181 or [::1]:0
     "#);
     let (_server, address) = serve(&offline, &[]);
     let said = refusal(&offline, &["--listen", &address], 1);
     assert_snapshot!(said.replace(&address, "ADDRESS"), @r"
-    error: cannot listen at ADDRESS: Address already in use (os error 98)
-    hint: `--listen 127.0.0.1:0` takes a free port and prints it
+    error: cannot listen on ADDRESS: Address already in use (os error 98)
+    hint: `--listen 127.0.0.1:0` picks a free port and prints it
     ");
 }
 
@@ -152,19 +152,19 @@ fn a_directory_that_cannot_be_imported_starts_no_server() {
     let import = |directory: &str| refusal(&offline, &["--listen", "127.0.0.1:0", "--import", directory], 1);
     assert_snapshot!(import("nowhere"), @"error[TK1209]: couldn't stat nowhere: No such file or directory (os error 2)");
     assert_snapshot!(import(&offline.home().display().to_string()), @"
-    error[TK1210]: there is no tree file in HOME
-    hint: name the directory that holds them; their names end in .zk or .zkx, in lower case
+    error[TK1210]: no tree files in HOME
+    hint: pass their directory; tree files end in .zk or .zkx, in lower case
     ");
     let wrong = trees(&offline, &[("a.zk", "/a\n  n = open()\n"), ("b.zk", "/a\n")]);
     assert_snapshot!(import(&wrong), @"
-    error[TK0203]: a call is not evaluated
+    error[TK0203]: function calls are not supported
      --> HOME/trees/a.zk:2:7
       |
     2 |   n = open()
       |       ^^^^^^
-      = help: only values and operators are evaluated, never calls
+      = help: use only literal values and operators
 
-    error[TK0302]: the top-level node /a is defined by two .zk files
+    error[TK0302]: the top-level znode /a is defined in two .zk files
      --> HOME/trees/b.zk:1:1
       |
     1 | /a
@@ -173,7 +173,7 @@ fn a_directory_that_cannot_be_imported_starts_no_server() {
       |
     1 | /a
       | -- first defined here
-      = help: join the two definitions, or rename this file to .zkx to lay it over the other
+      = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
     error: the tree files have 2 errors; no server was started
     ");

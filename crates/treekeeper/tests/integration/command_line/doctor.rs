@@ -76,15 +76,15 @@ fn a_cluster_that_was_never_synced_is_well() {
     assert_snapshot!(reported(&scene, &[], 0), @"
     ok repository: fetched <first short> in N ms, 1 tree file can be read from the mirror
     ok round trip: N ms
-    ok features: many reads in one request, watches that last
-    ok cluster: never synced: the first sync makes what it needs
-    ok access: no ACL denies anything at /, /hosts, /treekeeper and 1 top-level znode
-    warning open ACLs: everybody may change / | where others are not to be trusted: give treekeeper credentials ([auth]), then set ACLs
-    ok new znodes: everybody can read and change them
+    ok features: multi-reads, persistent watches
+    ok cluster: never synced: the first sync creates the znodes it needs
+    ok access: the ACLs allow full access to /, /hosts, /treekeeper and 1 top-level znode
+    warning open ACLs: anyone can change / | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
+    ok new znodes: anyone can read and change them
     ok quotas: none on managed top-level znodes
     ok lock style: zktools
     ok syncers: no other is seen
-    ok clock: no write that can be seen is from the future
+    ok clock: no znode has a timestamp in the future
     ok request size: 524288 bytes, the largest transaction, get through
     ");
 }
@@ -95,15 +95,15 @@ fn a_synced_cluster_is_well() {
     assert_snapshot!(reported(&scene, &[], 0), @"
     ok repository: fetched <first short> in N ms, 1 tree file can be read from the mirror
     ok round trip: N ms
-    ok features: many reads in one request, watches that last
-    ok cluster: the state can be read, it manages 1 top-level znode
-    ok access: no ACL denies anything at /, /hosts, /treekeeper and 1 top-level znode
-    warning open ACLs: everybody may change /a, /, /hosts, /treekeeper/state | where others are not to be trusted: give treekeeper credentials ([auth]), then set ACLs
-    ok new znodes: everybody can read and change them
+    ok features: multi-reads, persistent watches
+    ok cluster: the state is readable and manages 1 top-level znode
+    ok access: the ACLs allow full access to /, /hosts, /treekeeper and 1 top-level znode
+    warning open ACLs: anyone can change /a, /, /hosts, /treekeeper/state | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
+    ok new znodes: anyone can read and change them
     ok quotas: none on managed top-level znodes
-    ok lock style: zktools, as earlier syncs
+    ok lock style: zktools, like earlier syncs
     ok syncers: no other is seen
-    ok clock: no write that can be seen is from the future
+    ok clock: no znode has a timestamp in the future
     ok request size: 524288 bytes, the largest transaction, get through
     ");
     let text = scene
@@ -140,10 +140,10 @@ fn what_would_refuse_a_sync_fails() {
     let lines = reported(&scene, &["--lock", "kazoo"], 1);
     let ill: Vec<&str> = lines.lines().filter(|line| !line.starts_with("ok ")).collect();
     assert_snapshot!(ill.join("\n"), @r#"
-    fail access: ACLs deny setting /a, creating in /a, deleting in /a | give treekeeper's identity the permission, or configure the one that has it ([auth])
-    warning open ACLs: everybody may change /, /hosts, /treekeeper/state | where others are not to be trusted: give treekeeper credentials ([auth]), then set ACLs
-    fail lock style: earlier syncs took the zktools lock, this configuration takes the kazoo lock | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`
-    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was left by hand and never expires | if it is no longer needed: `treekeeper lock break NODE`
+    fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
+    warning open ACLs: anyone can change /, /hosts, /treekeeper/state | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
+    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`
+    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | if it is no longer needed, run `treekeeper lock break NODE`
     "#);
 }
 
@@ -156,10 +156,10 @@ fn other_syncers_are_seen() {
     };
     let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
     lock.hold();
-    assert_snapshot!(line(&reported(&scene, &[], 0)), @"warning syncers: another syncer is at work: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; they exclude each other");
+    assert_snapshot!(line(&reported(&scene, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
     lock.release();
     scene.session.create("/hosts-lock", b"");
-    assert_snapshot!(line(&reported(&scene, &[], 0)), @r#"warning syncers: /hosts-lock is there: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
+    assert_snapshot!(line(&reported(&scene, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn a_quota_is_reported() {
     bare.create(&format!("{base}/zookeeper_stats"), b"count=1,bytes=7");
     let lines = reported(&scene, &[], 0);
     let line = lines.lines().find(|line| line.contains(" quotas: "));
-    assert_snapshot!(line.unwrap_or_default(), @r"warning quotas: /a (limits count=1000,bytes=-1\u{1b}[31m; used count=1,bytes=7) | a sync that goes over a hard limit is refused: look with `zkCli.sh listquota PATH`");
+    assert_snapshot!(line.unwrap_or_default(), @r"warning quotas: /a (limits count=1000,bytes=-1\u{1b}[31m; used count=1,bytes=7) | a sync that exceeds a hard limit is refused: check with `zkCli.sh listquota PATH`");
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_transaction_that_servers_would_drop_is_known_before() {
     scene.configure("[limits]\ntransaction_bytes = 3000000\n");
     let lines = reported(&scene, &[], 1);
     let line = lines.lines().find(|line| line.contains(" request size: "));
-    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops a request of 3000000 bytes, which a transaction may have | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
+    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 3000000 bytes, the size of the largest transaction | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
 }
 
 #[test]
@@ -212,12 +212,12 @@ fn a_server_that_never_answers_is_a_line_and_no_wait() {
         .filter(|line| !line.starts_with("ok       git "))
         .collect();
     assert_snapshot!(lines.join("\n"), @"
-    warning  repository  none is configured: sync, plan and drift need one
+    warning  repository  not configured: sync, plan and drift detection need a repository
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
-    warning  server      SERVER takes connections and doesn't answer
-             fix: look into its log, restart it, or take it out of the connection string (--zookeeper)
-    fail     session     cannot reach ZooKeeper at SERVER: no answer within 1 s
-             fix: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
+    warning  server      SERVER accepts connections but does not respond
+             fix: check its log, restart it, or remove it from the connection string (--zookeeper)
+    fail     session     cannot reach ZooKeeper at SERVER: no response within 1 s
+             fix: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
     1 ok, 2 warnings, 1 failure.
     ");
 }
@@ -229,9 +229,9 @@ fn without_git_it_says_so() {
     let output = treekeeper.run(&["doctor"]).expect(1);
     let lines: Vec<&str> = output.stdout.lines().take(4).collect();
     assert_snapshot!(lines.join("\n"), @"
-    fail     git           couldn't find the git command
-             fix: install git, or put its directory into PATH
-    warning  repository    none is configured: sync, plan and drift need one
+    fail     git           cannot find the git command
+             fix: install git, or add its directory to PATH
+    warning  repository    not configured: sync, plan and drift detection need a repository
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }

@@ -33,21 +33,21 @@ fn warnings_are_shown_and_the_files_are_valid() {
       |
     2 |   /region='eu'
       |   ^^^^^^^
-      = help: a znode with =, -> or => in its name is written `/ 'name'`; if a property is meant, leave out the slash
+      = help: write a znode with =, -> or => in its name as `/ 'name'`; for a property, remove the slash
 
-    warning[TK0502]: this is computed, and becomes a number
+    warning[TK0502]: this is evaluated as arithmetic
      --> trees/a.zk:3:12
       |
     3 |   window = 9-17
       |            ^^^^
-      = help: put quotes around a date, an address or a range; if a number is meant, put blanks around the operators
+      = help: put a date, an address or a range in quotes; for arithmetic, put spaces around the operators
 
-    warning[TK0503]: this link leads nowhere: no tree file defines /archive
+    warning[TK0503]: broken link: no tree file defines /archive
      --> trees/a.zk:4:3
       |
     4 |   main -> /archive
       |   ^^^^^^^^^^^^^^^^
-      = help: correct the path, or define the znode; if it only exists live, all is right
+      = help: correct the path or define the znode; ignore this warning if an application creates the znode
     ");
     assert_snapshot!(output.stdout, @"Valid: 1 file, 1 znode; 3 warnings.");
     let reported = treekeeper.stdout(&["validate", "--json", "trees"]);
@@ -67,17 +67,17 @@ fn a_directory_without_tree_files_is_an_error() {
     let treekeeper = trees(&[("readme.md", "not a tree file")]);
     let said = |treekeeper: &Treekeeper| treekeeper.run(&["validate", "trees"]).expect(1).stderr;
     assert_snapshot!(said(&treekeeper), @"
-    error[TK1210]: there is no tree file in trees
-    hint: name the directory that holds them; their names end in .zk or .zkx, in lower case
+    error[TK1210]: no tree files in trees
+    hint: pass their directory; tree files end in .zk or .zkx, in lower case
     ");
     treekeeper.file("trees/Overlay.ZKX", "/a\n");
     assert_snapshot!(said(&treekeeper), @"
-    error[TK1210]: there is no tree file in trees: Overlay.ZKX is not read
-    hint: name the directory that holds them; their names end in .zk or .zkx, in lower case
+    error[TK1210]: no tree files in trees: Overlay.ZKX is not read
+    hint: pass their directory; tree files end in .zk or .zkx, in lower case
     ");
     treekeeper.file("trees/a.zk", "/a\n");
     let output = treekeeper.run(&["validate", "trees"]).expect(0);
-    assert_snapshot!(output.stderr, @"warning: trees/Overlay.ZKX is not read: tree files end in .zk or .zkx, in lower case");
+    assert_snapshot!(output.stderr, @"warning: trees/Overlay.ZKX is ignored: tree files end in .zk or .zkx, in lower case");
 }
 
 #[test]
@@ -87,12 +87,12 @@ fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
     INFO VCS Version: <empty>
     INFO ZK Version: initial
-    error[TK1210]: there is no tree file in commit <empty short>: A.Zk is not read
-    hint: name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case
+    error[TK1210]: no tree files in commit <empty short>: A.Zk is not read
+    hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
-    error[TK1210]: there is no tree file in commit <empty short>: A.Zk is not read
-    hint: name the directory that holds them with `--path`; their names end in `.zk` or `.zkx`, in lower case
+    error[TK1210]: no tree files in commit <empty short>: A.Zk is not read
+    hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
     // Where an earlier commit had some, their znodes become orphans, as ever.
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
@@ -108,24 +108,24 @@ fn what_git_left_in_place_of_a_file_is_one_error() {
         "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 9\n",
     )]);
     assert_snapshot!(treekeeper.run(&["validate", "trees/big.zk"]).expect(1).stderr, @"
-    error[TK0116]: this is a pointer of Git LFS, not the tree file itself
+    error[TK0116]: this is a Git LFS pointer, not the tree file itself
      --> trees/big.zk:1:1
       |
     1 | version https://git-lfs.github.com/spec/v1
       | ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-      = help: commit the text itself: take *.zk and *.zkx out of .gitattributes, and add the files again
+      = help: commit the file itself: remove *.zk and *.zkx from .gitattributes, and add the files again
 
     error: the tree files have 1 error
     ");
     let sides = "/b\n  n = 1\n<<<<<<< HEAD\n  /c\n||||||| 1a2b3c4\n=======\n  /c\n    x = 1\n  n = 2\n>>>>>>> topic\n  ?\n";
     treekeeper.file("trees/b.zk", sides);
     assert_snapshot!(treekeeper.run(&["validate", "trees/b.zk"]).expect(1).stderr, @"
-    error[TK0117]: a merge conflict was committed unresolved; nothing below this line was read
+    error[TK0117]: the file contains an unresolved merge conflict; the rest of it was not read
      --> trees/b.zk:3:1
       |
     3 | <<<<<<< HEAD
       | ^^^^^^^^^^^^
-      = help: keep what is right of both sides, and remove the lines of <<<<<<<, ======= and >>>>>>>
+      = help: resolve the conflict, and remove the <<<<<<<, ======= and >>>>>>> lines
 
     error: the tree files have 1 error
     ");

@@ -52,7 +52,7 @@ fn a_diff_shows_what_others_changed_and_when() {
     - /z/extra  (written WHEN)
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.words(&output.stderr), @"hint: this is what makes the live tree as <first short> has it; `treekeeper sync --repair --revision <first short>` does it");
+    assert_snapshot!(scene.words(&output.stderr), @"hint: these changes would revert the live tree to <first short>; apply them with `treekeeper sync --repair --revision <first short>`");
     let (_, stat) = scene.session.try_get("/a").expect("/a is there");
     assert!(
         output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
@@ -86,7 +86,7 @@ fn plan_diff_status_and_dry_run_say_the_same() {
         json!({"changed": 1, "missing": 1, "extra": 1, "created": 1, "deleted": 1})
     );
     scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
     let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).expect("JSON");
     assert_eq!(
         status["drift"],
@@ -98,7 +98,7 @@ fn plan_diff_status_and_dry_run_say_the_same() {
 fn a_diff_is_held_against_what_is_deployed_and_not_against_what_is_new() {
     let scene = Scene::synced(FILES);
     scene.commit("second", &[("a.zk", "/a\n  n = 7\n")]);
-    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
     scene.treekeeper.run(&["plan", "--exit-code"]).expect(2);
 }
@@ -108,7 +108,7 @@ fn a_diff_of_a_part() {
     let scene = drifted();
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
     scene.treekeeper.run(&["diff", "/a/c", "--exit-code"]).expect(0);
-    assert_snapshot!(scene.printed(&["diff", "/a/c"]), @"Nothing to change: 1 znode is as the files say.");
+    assert_snapshot!(scene.printed(&["diff", "/a/c"]), @"Nothing to change: 1 znode is in sync.");
     let shown = |path: &str| scrubbed(&scene.printed(&["diff", path]));
     assert_snapshot!(shown("/a/b"), @"
     Drift since the last sync:
@@ -128,8 +128,8 @@ fn a_diff_of_a_part() {
     ");
     scene.session.create("/free", b"{}");
     assert_snapshot!(scene.refusal(&["diff", "/free"], 1), @r"
-    error[TK1127]: /free is not managed: no file of <first short> defines it, and nothing would delete it
-    hint: `treekeeper diff` without a path shows the drift of all that is managed
+    error[TK1127]: /free is not managed: no file in <first short> defines it, and no sync would delete it
+    hint: `treekeeper diff` without a path shows the drift of all managed znodes
     ");
 }
 
@@ -138,7 +138,7 @@ fn a_diff_needs_something_to_be_held_against() {
     let scene = Scene::new();
     scene.commit("first", FILES);
     assert_snapshot!(scene.refusal(&["diff"], 1), @r"
-    error[TK1127]: there is no commit to hold the live tree against: no commit is deployed
+    error[TK1127]: there is no commit to compare the live tree with: no commit is deployed
     hint: `treekeeper plan` shows what a sync would do
     ");
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -148,7 +148,7 @@ fn a_diff_needs_something_to_be_held_against() {
         .session
         .set("/treekeeper/state", state.to_string().as_bytes());
     assert_snapshot!(scene.refusal(&["diff"], 1), @r"
-    error[TK1127]: there is no commit to hold the live tree against: a sync is incomplete
+    error[TK1127]: there is no commit to compare the live tree with: a sync is incomplete
     hint: `treekeeper plan` shows what a sync would do
     ");
 }
@@ -174,7 +174,7 @@ fn a_diff_that_fails_says_so_in_every_format() {
 
     `TK1205` `1111111111111111111111111111111111111111 is not a branch, tag or commit of the repository`
 
-    Hint: `list what there is: git ls-remote URL`
+    Hint: `list the branches and tags: git ls-remote URL`
     ");
     assert_eq!(comment.stderr, text.stderr);
 }
@@ -185,12 +185,12 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     assert_snapshot!(scene.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     assert_eq!(scene.said(&["sync", "--quiet"]), "");
     let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
@@ -198,8 +198,8 @@ fn an_equal_version_is_not_compared_and_says_so() {
     let output = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&output.stderr), @"
     Plan for commit <first short>:
-    note: 2 znodes would be backed up first, since git cannot give the data back
-    hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
+    note: 2 znodes would be backed up first, because the data is not in git
+    hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
     ");
     scene.configure("repair = true\n");
     assert!(
@@ -211,7 +211,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     INFO ZK Version: <first>
     INFO Importing a.zk
     INFO Importing z.zk
-    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     ~ /a
     + /a/b
     - /z/extra
@@ -234,7 +234,7 @@ fn a_plan_separates_drift_from_the_changes_of_the_commit() {
         ],
     );
     assert_snapshot!(scrubbed(&scene.printed(&["plan"])), @"
-    Changes of this commit:
+    Changes in this commit:
     ~ /a
         ~ password = ••• (changed, HASHES)
     ~ /a/c
@@ -285,12 +285,12 @@ fn an_edit_of_what_a_commit_manages_is_called_drift() {
     let scene = Scene::synced(FILES);
     scene.session.create("/free", b"{}");
     assert_snapshot!(scene.said(&["set", "/a/c", "x=1"]), @"
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
-    note: /a is managed: what differs from <first short> there is drift, and a later sync undoes it
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
+    note: /a is managed: any difference from <first short> there is drift, and a later sync reverts it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.said(&["set", "/free", "x=1"]), @"
-    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     let unchanged = scene.said(&["set", "/a/c", "x=1"]);

@@ -37,7 +37,7 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
         /crm
           /providers
 
-    Fix: join the two definitions, or rename one file to `.zkx` to lay it over the
+    Fix: merge the two definitions, or rename one file to `.zkx` to lay it over the
     other.
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "tk0404"]), @r"
@@ -95,8 +95,8 @@ fn without_a_code_all_are_listed() {
     TK0102  bad-link                 a line with an arrow that is no link: no name, no target, or too many words
     TK0103  indent                   an indent that fits none of the lines above
     TK0104  below-property           a line that is indented below a property
-    TK0105  duplicate-node           a node that is there already
-    TK0106  duplicate-property       a property that is there already
+    TK0105  duplicate-node           a node that is already defined
+    TK0106  duplicate-property       a property that is already defined
     TK0107  root-property            a property that belongs to no node
     TK0108  bad-name                 a name that a server refuses, or that deceives readers
     TK0109  relative-name            a node called `.` or `..`
@@ -173,7 +173,7 @@ fn without_a_code_all_are_listed() {
     TK1108  deadline                 ZooKeeper did not answer in time
     TK1109  server-refused           the server or the client named another error
     TK1110  configuration            the configuration cannot be used as it is
-    TK1111  lock-lost                the cluster lock was taken away while the plan was applied
+    TK1111  lock-lost                the cluster lock was lost while the plan was being applied
     TK1112  too-large                one change fits into no transaction
     TK1113  obstacle                 the plan cannot be applied as the tree is
     TK1114  hosts-version            `/hosts` says no version that can be understood
@@ -235,15 +235,15 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
     let treekeeper = Treekeeper::offline();
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
-    error: there is no code or name `not-convergd`
+    error: unknown code or name `not-convergd`
     hint: perhaps `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1015` (not-taken-over); `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "TK0199"]), @"
-    error: there is no code or name `TK0199`
+    error: unknown code or name `TK0199`
     hint: perhaps `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line); `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "\u{1b}[31mxyz"]), @r"
-    error: there is no code or name `\u{1b}[31mxyz`
+    error: unknown code or name `\u{1b}[31mxyz`
     hint: `treekeeper explain` lists them all
     ");
 }
@@ -252,7 +252,7 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
 fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     let treekeeper = Treekeeper::offline();
     assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @"
-    exit code 3: refused by policy
+    exit code 3: blocked by policy
 
     TK1003  history           the deployed commit is not an ancestor of the new one (exit code 3)
     TK1004  other-repository  the tree was deployed from another repository (exit code 3)
@@ -280,7 +280,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
         "TK1008"
       ],
       "exit": 6,
-      "meaning": "the cluster lock is held by another",
+      "meaning": "another client holds the cluster lock",
       "outcome": "ok",
       "schema": 2
     }

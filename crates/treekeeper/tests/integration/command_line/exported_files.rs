@@ -65,7 +65,7 @@ fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
     let scene = solr();
     assert_snapshot!(export(&scene, &["--layout", "files", "--mount", "/configs", "solr"]), @"
     Exported 5 files to solr; mounted at /configs in treekeeper.toml.
-    hint: some have CRLF line ends, which git may be configured to change: `echo 'solr/** -text' >> .gitattributes` keeps them
+    hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'solr/** -text' >> .gitattributes`
     ");
     assert_snapshot!(files(&scene.repository.path().join("solr")).join("\n"), @"
     _default/empty
@@ -82,7 +82,7 @@ fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
     layout = "files"
     "#);
     commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 8 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 8 znodes are in sync.");
     let before: BTreeMap<_, _> = scene.freeze_tree();
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(
@@ -103,7 +103,7 @@ fn one_znode_is_one_file() {
     let written = std::fs::read_to_string(scene.repository.path().join(file)).expect("it was written");
     assert_eq!(written, "<schema name=\"shop\"/>\n");
     commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
 }
 
 #[test]
@@ -120,27 +120,27 @@ fn what_can_not_be_exported_so_is_refused_or_named() {
         said(&["/configs", "x"]),
         said(&["--mount", "/configs", "y"]),
     ].join("\n"), @"
-    error: --layout is for a znode below the root, such as /configs
+    error: --layout requires a znode below the root, such as /configs
 
-    refused[TK1303]: /live_nodes holds what a running system needs: a repository of it would undo what that writes
+    refused[TK1303]: /live_nodes is the runtime state of a running system, and syncing it from git would overwrite that system's changes
 
-    error: --mount is for files below the working directory, in which it writes treekeeper.toml
-    hint: run it in the directory of the tree files, and name a directory there
+    error: --mount writes treekeeper.toml in the working directory, so the files must be below it
+    hint: run the command in the directory of the tree files, and export into a subdirectory
 
-    warning: /configs/shop/.git is left out: git keeps no file of this name
+    warning: /configs/shop/.git is left out: git cannot store a file with this name
     error[TK1138]: nothing was exported: no tree file can hold 1 znode
-    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
     Exported 5 files to x; mounted at /configs in treekeeper.toml.
-    hint: some have CRLF line ends, which git may be configured to change: `echo 'x/** -text' >> .gitattributes` keeps them
-    warning: /configs/shop/.git is left out: git keeps no file of this name
-    error[TK1138]: the export is not complete: 1 znode left out
-    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'x/** -text' >> .gitattributes`
+    warning: /configs/shop/.git is left out: git cannot store a file with this name
+    error[TK1138]: the export is incomplete: 1 znode omitted
+    hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
     error[TK1209]: x is not empty: its files would become znodes too
-    hint: name a new directory, or remove what is in it: rm -r x
+    hint: choose a new directory, or empty this one: rm -r x
 
-    error[TK1304]: treekeeper.toml mounts something else at /configs
+    error[TK1304]: treekeeper.toml already mounts something else at /configs
     hint: remove that mount, or correct its `from`
     ");
 }
@@ -173,6 +173,6 @@ fn texts_of_leaves_are_one_file_of_keys() {
     text: "a: b\n# c\n"
     "#);
     commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 6 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 6 znodes are in sync.");
     assert_snapshot!(export(&scene, &["--layout", "leaves", "/config/shop", "shop.txt"]), @"error: --layout leaves writes one YAML file: name it FILE.yaml");
 }

@@ -84,12 +84,12 @@ fn a_text_of_several_lines_is_one_in_the_file() {
         .treekeeper
         .run(&["validate", unclosed.to_str().expect("UTF-8")]);
     assert_snapshot!(scene.both(&refused.expect(1)), @r"
-    error[TK0206]: the string has no end quote
+    error[TK0206]: the string has no closing quote
      --> HOME/open.zk:2:10
       |
     2 |   conf = '''\
       |          ^^^^
-      = help: the text ends where its three quotes are repeated
+      = help: close the string with the same three quotes
 
     error: the tree files have 1 error
     ");
@@ -108,9 +108,9 @@ fn what_no_file_can_hold_is_left_out_and_named() {
         .create("/solr/large", "x".repeat(1_045_000).as_bytes());
     let exported = scene.treekeeper.run(&["export", "/solr"]).expect(1);
     assert_snapshot!(exported.stderr, @"
-    warning: /solr/large is left out: the node's data have 1045000 bytes, 1040000 are allowed
-    error[TK1138]: the export is not complete: 1 znode left out
-    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    warning: /solr/large is left out: the znode's data has 1045000 bytes; the limit is 1040000
+    error[TK1138]: the export is incomplete: 1 znode omitted
+    hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
     let file = scene.treekeeper.file("rest.zk", &exported.stdout);
     scene
@@ -119,7 +119,7 @@ fn what_no_file_can_hold_is_left_out_and_named() {
         .expect(0);
     let strict = scene.treekeeper.run(&["export", "/solr", "--strict"]).expect(1);
     assert_eq!(strict.stdout, "");
-    assert_snapshot!(strict.stderr.lines().last().expect("the reason"), @"hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it");
+    assert_snapshot!(strict.stderr.lines().last().expect("the reason"), @"hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]");
 }
 
 #[test]
@@ -136,12 +136,12 @@ fn what_may_not_be_read_hides_nothing_else() {
     assert_snapshot!(scene.both(&tree), @"
     /a
       n = 1
-      /b  (may not be read)
-    /token  (may not be read)
+      /b  (cannot be read)
+    /token  (cannot be read)
     /z
       n = 1
-    error[TK1104]: the tree is not complete: 2 znodes may not be read
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    error[TK1104]: the tree is incomplete: no permission to read 2 znodes
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     let json = scene.treekeeper.run(&["tree", "--json"]).expect(1);
     assert_eq!(
@@ -156,13 +156,13 @@ fn what_may_not_be_read_hides_nothing_else() {
       n = 1
     /z
       n = 1
-    warning: /a/b is left out: it may not be read
-    warning: /token is left out: it may not be read
-    error[TK1138]: the export is not complete: 2 znodes left out
-    hint: a sync of such a file deletes what it doesn't name; `protect` of [delete] spares it
+    warning: /a/b is left out: its ACL does not allow reading it
+    warning: /token is left out: its ACL does not allow reading it
+    error[TK1138]: the export is incomplete: 2 znodes omitted
+    hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
     assert_snapshot!(scene.treekeeper.run(&["tree", "/token"]).expect(1).stderr, @"
     error[TK1104]: ZooKeeper denies reading /token
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }

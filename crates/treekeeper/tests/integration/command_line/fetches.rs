@@ -88,7 +88,7 @@ fn who_lacks_the_deployed_commit_fetches_it() {
     );
     assert_snapshot!(git_of(&scene, &other, &["sync"]), @"ls-remote");
     assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"
-    Nothing to change: 1 znode is as the files say.
+    Nothing to change: 1 znode is in sync.
     Plan for commit <second short>:
     ");
 }

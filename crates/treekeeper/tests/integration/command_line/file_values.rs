@@ -46,7 +46,7 @@ fn a_value_is_the_file_that_it_names() {
     commit  <second>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <second> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
     assert_snapshot!(scene.printed(&["blame", "/shop", "max rows"]), @"
     /shop  max rows = 10
@@ -54,7 +54,7 @@ fn a_value_is_the_file_that_it_names() {
     commit  <first>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <first> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
     let directory = scene.repository.path().display().to_string();
     assert_snapshot!(scene.printed(&["validate", &directory]), @"Valid: 1 file, 2 znodes.");
@@ -81,18 +81,18 @@ fn a_value_is_no_other_file() {
         refused("@a/b.txt"),
         refused("@\"a/b.txt\" + 'c'"),
     ].join("\n"), @r#"
-    error[TK0215]: ../secret is outside of the directory of this tree file
+    error[TK0215]: ../secret is outside the directory of this tree file
      --> shop.zk:2:12
       |
     2 |   schema = @"../secret"
       |            ^^^^^^^^^^^^
-      = help: name a file beside the tree file, or below
-    error[TK0215]: /etc/passwd is outside of the directory of this tree file
+      = help: use a path in or below the directory of the tree file
+    error[TK0215]: /etc/passwd is outside the directory of this tree file
      --> shop.zk:2:12
       |
     2 |   schema = @"/etc/passwd"
       |            ^^^^^^^^^^^^^^
-      = help: name a file beside the tree file, or below
+      = help: use a path in or below the directory of the tree file
     error[TK0215]: there is no file none.txt
      --> shop.zk:2:12
       |
@@ -105,19 +105,19 @@ fn a_value_is_no_other_file() {
     2 |   schema = @"a"
       |            ^^^^
       = help: the path is relative to the directory of this tree file
-    error[TK0116]: lfs is a pointer of Git LFS, not the file itself
+    error[TK0116]: lfs is a Git LFS pointer, not the file itself
      --> shop.zk:2:12
       |
     2 |   schema = @"lfs"
       |            ^^^^^^
-      = help: commit the file itself: take its pattern out of .gitattributes, and add it again
-    error[TK0215]: behind @ there is a file's path in quotes, and nothing else
+      = help: commit the file itself: remove its pattern from .gitattributes, and add it again
+    error[TK0215]: @ must be followed by a quoted file path and nothing else
      --> shop.zk:2:12
       |
     2 |   schema = @a/b.txt
       |            ^^^^^^^^
       = help: write `name = @"directory/file"`
-    error[TK0215]: behind @ there is a file's path in quotes, and nothing else
+    error[TK0215]: @ must be followed by a quoted file path and nothing else
      --> shop.zk:2:12
       |
     2 |   schema = @"a/b.txt" + 'c'
@@ -165,7 +165,7 @@ fn every_json_object_can_be_exported_and_committed() {
         string_value = 'plain'
     "#);
     scene.commit("adopted", &[("a.zk", &(tree + "\n"))]);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
     scene.treekeeper.run(&["sync"]).expect(0);
     for (path, data) in objects {
         assert_eq!(scene.session.get(path), data.as_bytes(), "{path}");
@@ -200,5 +200,5 @@ fn an_export_puts_long_texts_into_files() {
     scene.repository.git(&["add", "--all"]);
     scene.repository.commit_index("adopted");
     scene.configure("[git]\npath = 'trees'\n");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 3 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 3 znodes are in sync.");
 }

@@ -76,7 +76,7 @@ fn check_shows_and_writes_nothing() {
     ");
     assert_snapshot!(output.stderr, @r"
     error: 1 of 2 files not in canonical form
-    hint: `treekeeper fmt` with the same paths puts them right
+    hint: run `treekeeper fmt` with the same paths to format them
     ");
     assert_eq!(text(&treekeeper, "trees/a.zk"), UNTIDY);
     let output = treekeeper.run(&["fmt", "--check", "--json", "trees"]).expect(2);
@@ -111,14 +111,14 @@ fn files_with_errors_are_left_and_the_others_are_formatted() {
     assert_snapshot!(output.stderr, @r"
     formatted trees/a.zk
     Formatted 1 of 3 files.
-    error[TK0203]: a call is not evaluated
+    error[TK0203]: function calls are not supported
      --> trees/c.zk:2:4
       |
     2 |  x=f()
       |    ^^^
-      = help: only values and operators are evaluated, never calls
+      = help: use only literal values and operators
 
-    error: the tree files have 1 error; files with errors are left as they are
+    error: the tree files have 1 error; files with errors are left unchanged
     ");
     assert_eq!(text(&treekeeper, "trees/c.zk"), wrong);
     assert_eq!(text(&treekeeper, "trees/a.zk"), TIDY);
@@ -133,9 +133,9 @@ fn files_with_errors_are_left_and_the_others_are_formatted() {
           "code": "TK0203",
           "column": 4,
           "file": "trees/c.zk",
-          "help": "only values and operators are evaluated, never calls",
+          "help": "use only literal values and operators",
           "line": 2,
-          "message": "a call is not evaluated"
+          "message": "function calls are not supported"
         }
       ],
       "files": [
@@ -167,21 +167,21 @@ fn standard_input_goes_to_standard_output() {
     let output = piped(&treekeeper, &["fmt", "-"], "what\n").expect(1);
     assert_eq!(output.stdout, "");
     assert_snapshot!(output.stderr, @r"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> <stdin>:1:1
       |
     1 | what
       | ^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; files with errors are left as they are
+    error: the tree files have 1 error; files with errors are left unchanged
     ");
     assert_snapshot!(piped(&treekeeper, &["fmt", "--check", "-"], "/a  \n").expect(2).stdout, @r"
     <stdin>
        1 - /a\u{20}\u{20}
          + /a
     ");
-    assert_snapshot!(piped(&treekeeper, &["fmt", "--json", "-"], TIDY).expect(64).stderr, @"error: - prints the formatted text, which --json has no place for");
+    assert_snapshot!(piped(&treekeeper, &["fmt", "--json", "-"], TIDY).expect(64).stderr, @"error: - prints the formatted text, and cannot be combined with --json");
 }
 
 #[test]

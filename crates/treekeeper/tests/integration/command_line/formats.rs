@@ -143,7 +143,7 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 
     - `TK1007` `the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode`
 
-    Hint: `` read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 30` ``
+    Hint: `` review the plan (the same command with `--dry-run`), then add `--allow-delete 30` to allow it once ``
 
     **Deletes 30 znodes:**
 
@@ -188,7 +188,7 @@ fn formats_that_contradict_are_wrong_usage() {
         let output = scene.treekeeper.run(&both).expect(64);
         assert_eq!(
             output.stderr,
-            "error: --json is --format json: give one of the two\n"
+            "error: --json and --format cannot be combined\n"
         );
     }
     assert_snapshot!(scene.refusal(&["sync", "--format", "markdown"], 64), @r"

@@ -21,8 +21,8 @@ fn a_repository_that_is_not_there() {
     scene.configure("[git]\nretry_pause = '10ms'\n");
     fs::remove_dir_all(scene.repository.path().join(".git")).unwrap();
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1204]: couldn't fetch REPOSITORY in 1 attempt: fatal: 'REPOSITORY' does not appear to be a git repository; fatal: Could not read from remote repository
-    hint: see whether git itself gets there as this user: git ls-remote REPOSITORY
+    error[TK1204]: cannot fetch REPOSITORY after 1 attempt: fatal: 'REPOSITORY' does not appear to be a git repository; fatal: Could not read from remote repository
+    hint: check that git can reach it as this user: git ls-remote REPOSITORY
     ");
 }
 
@@ -30,8 +30,8 @@ fn a_repository_that_is_not_there() {
 fn a_url_that_is_not_used() {
     let scene = Scene::new();
     let run = |url: &str| scene.words(&scene.treekeeper.run(&["sync", "--url", url]).expect(1).stderr);
-    assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// lets anyone on the way change the tree; allowed are ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH and a local path"#);
-    assert_snapshot!(run("ext::sh -c touch% /tmp/x"), @r#"error[TK1201]: refused the git URL "ext:***": remote helpers (NAME::ADDRESS) could run any program; allowed are ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH and a local path"#);
+    assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
+    assert_snapshot!(run("ext::sh -c touch% /tmp/x"), @r#"error[TK1201]: refused the git URL "ext:***": remote helpers (NAME::ADDRESS) could run any program; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
     scene.configure("[git]\nretry_pause = '1ms'\n");
     let said = run("https://user:pa55word@127.0.0.1:1/trees.git");
     // Curl's wording differs from release to release.
@@ -56,19 +56,19 @@ fn a_branch_that_is_missing() {
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.refusal(&["sync", "--branch", "live"], 1), @r"
     error[TK1205]: branch live is not in the repository; there are: main
-    hint: name a branch: --branch main
+    hint: choose a branch: --branch main
     ");
     scene
         .repository
         .git(&["branch", "--quiet", "--move", "main", "other"]);
     assert_snapshot!(scene.refusal(&["sync", "--branch", "main"], 1), @r"
     error[TK1205]: branch main is not in the repository; there are: other
-    hint: name a branch: --branch other
+    hint: choose a branch: --branch other
     ");
     assert_snapshot!(scene.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
     assert_snapshot!(scene.refusal(&["sync", "--revision", "v1.0"], 1), @r"
     error[TK1205]: v1.0 is not a branch, tag or commit of the repository
-    hint: list what there is: git ls-remote URL
+    hint: list the branches and tags: git ls-remote URL
     ");
 }
 
@@ -91,14 +91,14 @@ fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1206]: directory trees is not in commit <second>
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
     scene.commit("third", &[("trees", "a file")]);
     assert_snapshot!(scene.refusal(&["sync", "--path", "trees"], 1), @r"
     INFO VCS Version: <third>
     INFO ZK Version: <first>
     error[TK1206]: trees is a file in commit <third>, not a directory
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
     assert_snapshot!(scene.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: the directory in the repository "../elsewhere" is not a relative path without `..`"#);
     scene.commit("fourth", &[("trees/readme", "no tree file")]);
@@ -107,7 +107,7 @@ fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
     INFO VCS Version: <fourth>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    note: /a is no longer in the files and stays; `treekeeper sync --repair --prune-roots` deletes it
+    note: /a is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
     Synced to <fourth short>: 0 created, 0 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.freeze_tree(), before);
@@ -125,30 +125,30 @@ fn a_history_that_was_rewritten() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @r"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <third short>:
-    note: 1 znode would be backed up first, since git cannot give the data back
-    A sync would be refused now:
+    note: 1 znode would be backed up first, because the data is not in git
+    A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
     assert_snapshot!(scene.said(&["sync", "--allow-rewind"]), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     ~ /a
     Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -171,7 +171,7 @@ fn a_deployed_commit_that_is_gone_from_the_repository() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: the deployed commit <second short> is not in the repository: history was rewritten
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
 }
 
@@ -186,14 +186,14 @@ fn an_older_commit() {
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
     scene.repository.point_at(&first);
     assert_snapshot!(scene.refusal(&["sync"], 3), @r"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
     assert_snapshot!(scene.said(&["sync", "--revision", &first, "--allow-rewind"]), @"
     INFO VCS Version: <first>
@@ -228,20 +228,20 @@ fn another_repository() {
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @r"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     ~ /a
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -255,8 +255,8 @@ fn another_lock_style() {
     assert_snapshot!(scene.refusal(&["sync", "--lock", "kazoo"], 3), @r"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    refused[TK1005]: earlier syncs of this tree took the zktools lock, this one would take the kazoo lock
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     assert_snapshot!(scene.said(&["sync", "--lock", "kazoo", "--adopt"]), @"
     INFO VCS Version: <second>
@@ -281,7 +281,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 22 of 70 znodes, 32 %
-    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 22`
+    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <gone>
@@ -290,7 +290,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 22 of 70 znodes, 32 %
-    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 22`
+    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>
@@ -299,7 +299,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 22 of 70 znodes, 32 %
-    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 22`
+    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.said(&["sync", "--allow-delete", "22"]), @"
     INFO VCS Version: <gone>
@@ -343,7 +343,7 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing b.zk
-    note: /a is no longer in the files and stays; `treekeeper sync --repair --prune-roots` deletes it
+    note: /a is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
     Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.freeze_tree(), before);
@@ -354,6 +354,6 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     INFO Importing b.zk
     refused[TK1007]: the plan deletes 31 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 31 of 31 znodes, 100 %
-    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 31`
+    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 31` to allow it once
     ");
 }

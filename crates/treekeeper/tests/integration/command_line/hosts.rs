@@ -39,7 +39,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing, last seen at TIME
       host web-2 is missing, last seen at TIME
-    hint: start their agents, or say that they are gone: `treekeeper hosts remove HOST`, or `drain` for a while; `treekeeper sync --force` continues without them
+    hint: start their agents, remove them with `treekeeper hosts remove HOST`, or `drain` them temporarily; `treekeeper sync --force` continues without them
     ");
     let before = scene.freeze_tree();
     scene.treekeeper.run(&["sync"]).expect(4);
@@ -51,10 +51,10 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing since TIME
       host web-2 is missing since TIME
-    hint: start their agents, or say that they are gone: `treekeeper hosts remove HOST`, or `drain` for a while; `treekeeper sync --force` continues without them
+    hint: start their agents, remove them with `treekeeper hosts remove HOST`, or `drain` them temporarily; `treekeeper sync --force` continues without them
     ");
     assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @r#"Host web-1 is drained: with gate = "seen" or "listed" no sync waits for it."#);
-    assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Host web-2 is forgotten.");
+    assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
     assert_snapshot!(scene.printed(&["hosts"]), @"
     No host is there.
     host   role  version  state
@@ -66,7 +66,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.said(&["hosts", "drain", "web-1", "--end"]);
@@ -75,7 +75,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  missing since TIME
     ");
@@ -103,8 +103,8 @@ fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1018]: host web-1 is missing
-    refused[TK1018]: 0 hosts are there, at least 1 must be
-    hint: start their agents, or ask for fewer in [hosts] (`list`, `min`); `treekeeper sync --force` continues without them
+    refused[TK1018]: 0 hosts are online, but at least 1 are required
+    hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`); `treekeeper sync --force` continues without them
     ");
     assert_snapshot!(scene.printed(&["hosts"]), @"
     No host is there, 1 missing.
@@ -119,12 +119,12 @@ fn a_host_that_is_there_is_not_forgotten_and_rules_that_say_nothing_are_refused(
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.session.create("/hosts/web-1", b"{}");
     assert_snapshot!(scene.refusal(&["hosts", "remove", "web-1"], 1), @r#"
-    error: host "web-1" is there, and would be remembered again
+    error: host "web-1" is online, and would be added to the roster again
     hint: stop its agent first
     "#);
     assert_snapshot!(scene.refusal(&["hosts", "drain", "web-1"], 1), @r#"
-    error[TK1106]: no host "web-1" is remembered
-    hint: `treekeeper hosts` lists them; only treekeeper's own agents are remembered
+    error[TK1106]: host "web-1" is not on the roster
+    hint: `treekeeper hosts` lists the hosts; only treekeeper's own agents are on the roster
     "#);
     for rules in ["gate = 'listed'", "list = ['a']", "missing_after = '1h'"] {
         scene.configure(&format!("[hosts]\n{rules}\n"));

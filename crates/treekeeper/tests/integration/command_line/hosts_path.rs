@@ -12,8 +12,8 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
     scene.commit("first", &[("a.zk", "/a\n")]);
     scene.session.create("/hosts", b"10.0.0.1,10.0.0.2");
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1114]: /hosts holds data that are not a JSON object
-    hint: if it belongs to another program, name another znode as `path` in [hosts]; if it is the hosts', set their version: `treekeeper resume VERSION`
+    error[TK1114]: /hosts holds data that is not a JSON object
+    hint: if it belongs to another program, set `path` in [hosts] to another znode; otherwise set the version with `treekeeper resume VERSION`
     ");
     let doctor = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
     let finding: Vec<&str> = doctor
@@ -22,8 +22,8 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
         .take(2)
         .collect();
     assert_snapshot!(finding.join("\n"), @"
-    fail     cluster       /hosts holds data that are not a JSON object
-             fix: if it belongs to another program, name another znode as `path` in [hosts]; else set it: `treekeeper resume VERSION`, with the commit that the hosts run
+    fail     cluster       /hosts holds data that is not a JSON object
+             fix: if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     scene.configure(OURS);
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -51,7 +51,7 @@ fn the_cluster_says_which_node_it_is() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
     scene.session.delete("/web-hosts/web-1");
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -62,8 +62,8 @@ fn the_cluster_says_which_node_it_is() {
     assert_snapshot!(scene.refusal(&["sync"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
-    refused[TK1016]: the hosts of this cluster are at /web-hosts, this one would use /hosts
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    refused[TK1016]: this cluster keeps its hosts at /web-hosts, but this configuration uses /hosts
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     scene.treekeeper.run(&["sync", "--adopt"]).expect(0);
     assert_eq!(scene.session.json("/hosts")["version"], third);
@@ -79,12 +79,12 @@ fn it_is_no_part_of_the_tree() {
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
     INFO VCS Version: <first>
     INFO ZK Version: initial
-    error[TK1010]: /web-hosts is the hosts' znode: no tree file may define it
+    error[TK1010]: /web-hosts is the hosts znode, and cannot be defined in a tree file
     ");
     let said = |config: &str| {
         scene.configure(config);
         scene.refusal(&["status"], 1)
     };
-    assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is not a znode for hosts: it is not a top-level znode, such as /hosts");
-    assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is not a znode for hosts: it belongs to treekeeper, ZooKeeper or a lock");
+    assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is invalid: it is not a top-level znode, such as /hosts");
+    assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is invalid: it belongs to treekeeper, ZooKeeper or a lock");
 }

@@ -101,7 +101,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /configs/*/configoverlay.json  written by Solr's APIs
       /configs/*/params.json         written by Solr's APIs
       /configs/*/_*.json             written by Solr's APIs
-      /configs/shop/.gitignore       git itself would read a file of this name
+      /configs/shop/.gitignore       a file with this name has a special meaning to git
       /dubbo/config/mapping          written by Dubbo's providers
       /configs/*/managed-schema      only created: edits in git are not synced
       /configs/*/managed-schema.xml  only created: edits in git are not synced
@@ -155,7 +155,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       "/configs/*/configoverlay.json",  # written by Solr's APIs
       "/configs/*/params.json",  # written by Solr's APIs
       "/configs/*/_*.json",  # written by Solr's APIs
-      "/configs/shop/.gitignore",  # git itself would read a file of this name
+      "/configs/shop/.gitignore",  # a file with this name has a special meaning to git
       "/configs/shop/db.properties",  # contains a secret
       "/dubbo/config/mapping",  # written by Dubbo's providers
       "/security.json",  # contains a secret

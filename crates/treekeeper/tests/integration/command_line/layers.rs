@@ -81,7 +81,7 @@ fn directories_are_validated_as_layers() {
       |
     2 |   x = 1
       |   - first set here
-      = help: leave the property to one of the two files
+      = help: set the property in only one of the two files
 
     error: the tree files have 1 error
     ");
@@ -90,7 +90,7 @@ fn directories_are_validated_as_layers() {
     INFO VCS Version: <bad>
     INFO ZK Version: initial
     error[TK1206]: directory envs/none is not in commit <bad>
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
 }
 

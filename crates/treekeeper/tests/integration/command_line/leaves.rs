@@ -72,7 +72,7 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
       | ^^^^^^^^^^^^^^^
       = help: remove the earlier line
 
-    warning[TK1361]: 3 files of git or a desktop become znodes, such as solr/.DS_Store
+    warning[TK1361]: 3 git or desktop metadata files would become znodes, such as solr/.DS_Store
      --> REPOSITORY/treekeeper.toml:7:1
       |
     7 | from = 'solr'
@@ -84,12 +84,12 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
       |
     1 | x
       | ^
-      = help: a [[validate]] rule in treekeeper.toml makes this an error, or names another format
+      = help: add a [[validate]] rule to the repository file to make this an error, or to set another format
     "#);
     let planned = warnings("plan");
     assert_snapshot!(planned, @r#"
     warning: a.properties:2: the key db.password is repeated, and its last value is used; remove the earlier line
-    warning: treekeeper.toml:7: 3 files of git or a desktop become znodes, such as solr/.DS_Store; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
+    warning: treekeeper.toml:7: 3 git or desktop metadata files would become znodes, such as solr/.DS_Store; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
     warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document has one root element (line 1) [TK0580]
     "#);
     assert_eq!(warnings("sync"), planned);

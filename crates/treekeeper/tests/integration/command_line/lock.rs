@@ -55,7 +55,7 @@ fn lock_show_names_the_holder_and_those_who_wait() {
         .session
         .create("/ZktoolsLocks/,hosts/by-hand--9999999999", b"\x1b[31m");
     assert_snapshot!(shown(&scene, &["lock", "show"]), @r#"
-    The zktools lock is held, 2 wait for it.
+    The zktools lock is held, and 2 clients are waiting.
     holds  /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE
            since TIME (AGE ago), session 0xSESSION, from 127.0.0.1:PORT
            data 0
@@ -63,7 +63,7 @@ fn lock_show_names_the_holder_and_those_who_wait() {
            since TIME (AGE ago), session 0xSESSION, from 127.0.0.1:PORT
            data {"by":"jim"}
     waits  /ZktoolsLocks/,hosts/by-hand--9999999999
-           since TIME (AGE ago), left by hand (not ephemeral: it will never expire)
+           since TIME (AGE ago), created manually (not ephemeral, so it will never expire)
            data \u{1b}[31m
     "#);
     assert_snapshot!(shown(&scene, &["lock", "show", "--json"]), @r#"
@@ -141,12 +141,12 @@ fn lock_show_names_the_holder_and_those_who_wait() {
     "#);
     lock.release();
     assert_snapshot!(shown(&scene, &["lock", "show"]), @r#"
-    The zktools lock is held, 1 waits for it.
+    The zktools lock is held, and 1 client is waiting.
     holds  /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE
            since TIME (AGE ago), session 0xSESSION, from 127.0.0.1:PORT
            data {"by":"jim"}
     waits  /ZktoolsLocks/,hosts/by-hand--9999999999
-           since TIME (AGE ago), left by hand (not ephemeral: it will never expire)
+           since TIME (AGE ago), created manually (not ephemeral, so it will never expire)
            data \u{1b}[31m
     "#);
 }
@@ -168,7 +168,7 @@ fn lock_show_of_both_queues() {
     let other = shown(&scene, &["lock", "show"]);
     assert!(
         other.contains(
-            "The kazoo lock is held. This configuration takes the zktools lock and does not wait for it."
+            "The kazoo lock is held. This configuration takes the zktools lock and does not wait for this one."
         ),
         "{other}"
     );
@@ -183,7 +183,7 @@ fn a_candidate_left_by_hand_is_broken() {
     let before = scene.freeze();
     assert_snapshot!(scene.said(&["lock", "break", "by-hand--0000000000"]), @r"
     Removed /ZktoolsLocks/,hosts/by-hand--0000000000: the zktools lock is free.
-    note: it was left by hand; a syncer that is not treekeeper and counts on it does not look again: make sure that none is at work
+    note: it was created manually; other tools that rely on it do not recheck the lock, so make sure that none is running
     ");
     let mut after = before;
     after.remove(&path);
@@ -210,13 +210,13 @@ fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
     let then = candidate(br#"{"by":"ada@web-2","pid":43}"#);
     assert_snapshot!(scene.said(&["lock", "break", &waits]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
-    note: a treekeeper of jim@web-1 (process 42) waited with it, and gives up now
+    note: treekeeper on jim@web-1 (process 42) was waiting for the lock, and now gives up
     ");
     let holder = scene.session.children(QUEUE);
     let holder = holder.iter().find(|name| !then.ends_with(name.as_str())).unwrap();
     assert_snapshot!(scene.said(&["lock", "break", holder]), @"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
-    note: it was not held by a treekeeper: other syncers do not check their lock again and may still write; make sure that it has ended
+    note: it was held by another tool, which does not recheck its lock and may still write; make sure that it has exited
     ");
     assert_snapshot!(scene.printed(&["lock", "break", &then, "--json"]), @r#"
     {
@@ -251,7 +251,7 @@ fn what_a_treekeeper_holds_is_reported_when_it_is_broken() {
         .set(&path, br#"{"by":"jim\u001b[31m@web-1","pid":42}"#);
     assert_snapshot!(scene.said(&["lock", "break", &path]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is free.
-    note: it was held by a treekeeper of jim\u{1b}[31m@web-1 (process 42): if that still runs, its next transaction fails and it writes nothing more; what it has left half done, the next sync finishes
+    note: it was held by treekeeper on jim\u{1b}[31m@web-1 (process 42): if that process is still running, its next transaction fails and it writes nothing more; the next sync finishes any incomplete work
     ");
 }
 
@@ -263,7 +263,7 @@ fn nothing_but_a_candidate_is_ever_removed() {
     let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
     lock.hold();
     assert_snapshot!(scene.refusal(&["lock", "break", "/a"], 64), @"
-    error[TK1130]: /a is not a node of a lock: those are directly below /ZktoolsLocks/,hosts and /hosts-lock
+    error[TK1130]: /a is not a lock entry: those are directly below /ZktoolsLocks/,hosts and /hosts-lock
     hint: `treekeeper lock show` lists them
     ");
     for other in [
@@ -281,8 +281,8 @@ fn nothing_but_a_candidate_is_ever_removed() {
         scene.refusal(&["lock", "break", other], 64);
     }
     assert_snapshot!(scene.refusal(&["lock", "break", "0123456789abcdef0123456789abcdef-lock--0000000009"], 1), @"
-    error[TK1130]: no lock has a node HEX-lock--SEQUENCE; nothing was removed
-    hint: `treekeeper lock show` lists them: it may have gone by itself
+    error[TK1130]: no lock has an entry HEX-lock--SEQUENCE; nothing was removed
+    hint: it may have been released; `treekeeper lock show` lists the current entries
     ");
     // kazoo does not count it, so it blocks nobody and is no candidate.
     scene.refusal(&["lock", "break", "/hosts-lock/junk"], 1);
@@ -314,8 +314,8 @@ fn a_candidate_with_children_is_reported() {
     scene.session.create(&path, b"");
     scene.session.create(&format!("{path}/child"), b"");
     assert_snapshot!(scene.refusal(&["lock", "break", "by-hand--0000000000"], 1), @"
-    error[TK1130]: by-hand--0000000000 has children, which no locker makes; nothing was removed
-    hint: see what they are: `zkCli.sh ls /ZktoolsLocks/,hosts/by-hand--0000000000`, then `zkCli.sh deleteall /ZktoolsLocks/,hosts/by-hand--0000000000`
+    error[TK1130]: by-hand--0000000000 has children, so it is not a lock entry; nothing was removed
+    hint: inspect them with `zkCli.sh ls /ZktoolsLocks/,hosts/by-hand--0000000000`, then remove them with `zkCli.sh deleteall /ZktoolsLocks/,hosts/by-hand--0000000000`
     ");
 }
 
@@ -327,8 +327,8 @@ fn one_name_in_both_queues_must_be_distinguished() {
         scene.session.create(&format!("{queue}/x__lock__0000000000"), b"");
     }
     assert_snapshot!(scene.refusal(&["lock", "break", "x__lock__0000000000"], 1), @"
-    error[TK1130]: both locks have a node x__lock__0000000000
-    hint: give its full path, as `treekeeper lock show` prints it
+    error[TK1130]: both locks have an entry x__lock__0000000000
+    hint: pass its full path, as printed by `treekeeper lock show`
     ");
     scene.said(&["lock", "break", "/hosts-lock/x__lock__0000000000"]);
     assert_eq!(scene.session.children(QUEUE).len(), 1);

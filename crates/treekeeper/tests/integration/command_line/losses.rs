@@ -17,9 +17,9 @@ fn a_first_sync_takes_nothing_from_others() {
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1015]: /kafka was never synced by treekeeper, and holds 1 znode that no tree file names
+    refused[TK1015]: /kafka was never synced by treekeeper, and contains 1 znode that no tree file defines
       /kafka/brokers
-    hint: name what is to stay in a tree file, or in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /kafka`
+    hint: define the znodes to keep in a tree file, or list them in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /kafka`
     ");
     assert_snapshot!(scene.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
     scene.treekeeper.run(&["sync", "--take-over", "/kafka"]).expect(0);
@@ -50,7 +50,7 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
     refused[TK1007]: the plan deletes 29 znodes, the budget is 100 in all and 30 % of a top-level znode
       /small: 28 of 31 znodes, 91 %
       /big: 1 of 301 znodes, 1 %
-    hint: read the plan (the same command with `--dry-run`), then allow it once: add `--allow-delete 29`
+    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 29` to allow it once
     ");
     scene.treekeeper.run(&["sync", "--allow-delete", "29"]).expect(0);
 }
@@ -73,13 +73,13 @@ fn pruning_spares_what_applications_use() {
     INFO Importing a.zk
     - /jobs
     - /jobs/one
-    note: /kafka is no longer in the files and stays: an application has ephemeral znodes there
+    note: /kafka is no longer in the files, but is kept: an application has ephemeral znodes there
     Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.children("/kafka"), ["broker", "topics"]);
     assert!(scene.session.try_get("/jobs").is_none());
     scene.configure("[delete]\nprotect = ['/kafka/**']\n");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
 }
 
 /// A service's secrets were in git once, and only the service may read them now.
@@ -100,7 +100,7 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     error[TK1104]: ZooKeeper denies reading /a/private, /a/secret
-    hint: let treekeeper's identity read it, or list it in `ignore` of [ownership] if it isn't git's
+    hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
     scene.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
     assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
@@ -109,15 +109,15 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a/b
-    note: /a/private stays: it is protected, and no tree file defined it
-    note: /a/secret stays: it is protected, and no tree file defined it
-    note: /vault is no longer in the files and stays: it may not be read
+    note: /a/private is kept: it is protected, and no tree file defined it
+    note: /a/secret is kept: it is protected, and no tree file defined it
+    note: /vault is no longer in the files, but is kept: its ACL does not allow reading it
     Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     let refused = scene.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
     assert_snapshot!(scene.both(&refused), @"
     error[TK1104]: ZooKeeper denies reading /a/private
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
 }
 

@@ -29,7 +29,7 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
     )]);
     assert_snapshot!(comment(&scene, 0), @r"
-    **Nothing to change: 3 znodes are as the files say.**
+    **Nothing to change: 3 znodes are in sync.**
 
     Commit `<first short>`, against the live tree.
     ");
@@ -50,11 +50,11 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
 
     Commit `<next short>`, against the live tree.
 
-    **A sync would be refused now:**
+    **A sync would be blocked now:**
 
     - `TK1002` `host web-1 has not converged (old -> <first>)`
 
-    Hint: `` wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync` ``
+    Hint: `` wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync` ``
 
     **Deletes 2 znodes:**
 
@@ -88,7 +88,7 @@ fn wrong_files_and_failures_are_comments_too() {
     Commit `<wrong short>`, against the live tree.
 
     ```text
-    error[TK0205]: backquotes are not evaluated here
+    error[TK0205]: backquotes are not supported
      --> a.zk:2:7
       |
     2 |   n = `@ops` <b>
@@ -104,7 +104,7 @@ fn wrong_files_and_failures_are_comments_too() {
 
     `TK1205` `branch absent is not in the repository; there are: main`
 
-    Hint: `name a branch: --branch main`
+    Hint: `choose a branch: --branch main`
     ");
 }
 

@@ -25,7 +25,7 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <second short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     assert_eq!(
         scene.freeze(),
@@ -107,7 +107,7 @@ fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
         .for_each(|(path, data)| scene.session.create(path, data));
     scene.commit("first", &[("a.zk", text)]);
     let before = scene.freeze_tree();
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
     assert_snapshot!(scene.said(&["sync"]), @r"
     INFO VCS Version: <first>
     INFO ZK Version: 127
@@ -166,14 +166,14 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     let before = kept(&scene);
     scene.commit("second", &[("a.zk", "/a\n  /keep\n")]);
     assert_snapshot!(scene.printed(&["plan"]), @"
-    Changes of this commit:
+    Changes in this commit:
     - /a/b/d
     Drift since the last sync:
     - /a/b/d/old
     - /a/b/persistent
-    = /a/b stays: it holds ephemeral znodes
-    = /a/b/c/alive stays: it is ephemeral (session 0xSESSION)
-    = /a/direct stays: it is ephemeral (session 0xSESSION)
+    = /a/b is kept: it contains ephemeral znodes
+    = /a/b/c/alive is kept: it is ephemeral (session 0xSESSION)
+    = /a/direct is kept: it is ephemeral (session 0xSESSION)
     Plan: 0 to create, 0 to change, 3 to delete (1 transaction, N bytes).
     ");
     assert_snapshot!(scene.said(&["sync"]), @"
@@ -181,13 +181,13 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     - /a/b/d
     - /a/b/d/old
     - /a/b/persistent
-    note: /a/b stays: it holds ephemeral znodes
-    note: /a/b/c/alive stays: it is ephemeral (session 0xSESSION)
-    note: /a/direct stays: it is ephemeral (session 0xSESSION)
+    note: /a/b is kept: it contains ephemeral znodes
+    note: /a/b/c/alive is kept: it is ephemeral (session 0xSESSION)
+    note: /a/direct is kept: it is ephemeral (session 0xSESSION)
     Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction.
     ");
     assert_eq!(kept(&scene), before);
@@ -209,7 +209,7 @@ fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    note: /role-locks/web stays: agents are queued for it
+    note: /role-locks/web is kept: agents are queued for it
     Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.freeze_tree(), before);
@@ -222,16 +222,16 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     scene.commit("second", &[("a.zk", "/a\n")]);
     let before = scene.freeze_tree();
     assert_snapshot!(scene.printed(&["plan"]), @r"
-    ? /b is no longer in the files and stays, 2 znodes (--prune-roots deletes it)
-    ? /d is no longer in the files and stays, 1 znode (--prune-roots deletes it)
-    Nothing to change: 1 znode is as the files say.
+    ? /b is no longer in the files and is kept, 2 znodes (--prune-roots deletes it)
+    ? /d is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
+    Nothing to change: 1 znode is in sync.
     ");
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    note: /b, /d are no longer in the files and stay; `treekeeper sync --repair --prune-roots` deletes them
+    note: /b, /d are no longer in the files, but are kept; `treekeeper sync --repair --prune-roots` deletes them
     Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.freeze_tree(), before);
@@ -241,7 +241,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     deployed  <second short> by MACHINE at TIME
     orphans   /b /d
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);
@@ -256,7 +256,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing d.zk
-    Saved 2 znodes in backup 3: `treekeeper restore 3` puts the data back.
+    Saved 2 znodes in backup 3; `treekeeper restore 3` restores the data.
     - /b
     - /b/c
     Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction.
@@ -296,7 +296,7 @@ fn drift_stays_until_it_is_repaired() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     assert_eq!(scene.freeze(), drifted);
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @"
@@ -311,14 +311,14 @@ fn drift_stays_until_it_is_repaired() {
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <first short>:
-    note: 2 znodes would be backed up first, since git cannot give the data back
-    hint: a plain sync changes none of this, since the cluster is at <first short> already: `treekeeper sync --repair` does
+    note: 2 znodes would be backed up first, because the data is not in git
+    hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
     ");
     assert_snapshot!(scene.said(&["sync", "--repair"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
-    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     ~ /a
     + /a/c
     - /a/extra
@@ -360,7 +360,7 @@ fn bystanders_keep_their_counters() {
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zkx
-    Saved 1 znode in backup 1: `treekeeper restore 1` puts the data back.
+    Saved 1 znode in backup 1; `treekeeper restore 1` restores the data.
     ~ /a
     + /a/new
     Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction.

@@ -61,7 +61,7 @@ fn every_file_is_a_znode_with_its_bytes() {
         ["empty", "lang", "params.json", "schema.xml"]
     );
     assert_eq!(data(&scene, "/configs/other"), "of others");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 7 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 7 znodes are in sync.");
     let before = scene.freeze();
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(scene.freeze(), before, "a second sync writes nothing");
@@ -136,9 +136,9 @@ fn blame_names_the_file() {
     commit  <first>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <first> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
-    assert_snapshot!(scene.printed(&["blame", "/configs/other"]), @"No file of <first short> defines /configs/other: it is not managed, and never written.");
+    assert_snapshot!(scene.printed(&["blame", "/configs/other"]), @"No file in <first short> defines /configs/other: it is not managed, so treekeeper never writes it.");
 }
 
 #[test]
@@ -170,9 +170,9 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing solr/shop
-    refused[TK1015]: /configs/shop was never synced by treekeeper, and holds 1 znode that no tree file names
+    refused[TK1015]: /configs/shop was never synced by treekeeper, and contains 1 znode that no tree file defines
       /configs/shop/stale.txt
-    hint: name what is to stay in a tree file, or in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /configs/shop`
+    hint: define the znodes to keep in a tree file, or list them in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /configs/shop`
     ");
     scene
         .treekeeper
@@ -188,7 +188,7 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    note: /configs/shop is no longer in the files and stays; `treekeeper sync --repair --prune-roots` deletes it
+    note: /configs/shop is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
     Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     scene
@@ -210,8 +210,8 @@ fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
     assert_snapshot!(scene.refusal(&["sync"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, this one would read no configured mounts
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this one would read no configured mounts
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
 }
 
@@ -257,61 +257,61 @@ fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
         refused("/configs", "solr", with("solr/a\u{1}b", "x")),
         refused("/configs", "solr", with("solr/big", "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n")),
     ].join("\n"), @r#"
-    error[TK1302]: there is no file slor, and no directory with files
+    error[TK1302]: slor does not exist, or is an empty directory
      --> treekeeper.toml:3:1
       |
     3 | from = "slor"
       | ^^^^^^^^^^^^^ nothing to mount
-      = help: `from` is relative to the directory of this file; git keeps no empty directories
+      = help: `from` is relative to the directory of this file, and git does not store empty directories
 
-    error[TK1301]: ../solr is outside of the directory of the tree files
+    error[TK1301]: ../solr is outside the directory of the tree files
      --> treekeeper.toml:3:1
       |
     3 | from = "../solr"
       | ^^^^^^^^^^^^^^^^ leads out
-      = help: name a directory or a file beside the tree files, or below
+      = help: use a path in or below the directory of the tree files
 
-    error[TK0301]: the top-level node /hosts is reserved
+    error[TK0301]: the top-level znode /hosts is reserved
      --> treekeeper.toml:2:1
       |
     2 | at = "/hosts/x"
-      | ^^^^^^^^^^^^^^^ nothing may be mounted there
-      = help: reserved are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks: choose another name
+      | ^^^^^^^^^^^^^^^ cannot be mounted
+      = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
-    error[TK1303]: /brokers holds what a running system needs, and a sync would overwrite or delete it
+    error[TK1303]: /brokers is the runtime state of a running system, and a sync would overwrite or delete it
      --> treekeeper.toml:2:1
       |
     2 | at = "/brokers"
       | ^^^^^^^^^^^^^^^ mounted here
-      = help: mount configuration only, such as Solr's /configs; if this is meant, add `i_know = true`
+      = help: mount only configuration, such as Solr's /configs; if this is intended, add `i_know = true`
 
     error[TK1304]: a tree file and a mount define /a
      --> treekeeper.toml:2:1
       |
     2 | at = "/a"
       | ^^^^^^^^^ mounted here
-      = help: a znode is defined once: mount at another znode, or leave this one out of the other place
+      = help: a znode can be defined only once: mount at another znode, or remove one of the definitions
 
     error[TK1305]: solr/link is a symbolic link, not a regular file
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: commit the file itself in place of the link, or add it to `ignore`
+      = help: replace the link with the file itself, or add it to `ignore`
 
     error[TK1306]: no znode can have the name of the file solr/a\u{1}b
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: rename the file with git mv, or add it to `ignore`; names are UTF-8 without control characters
+      = help: rename the file with git mv, or add it to `ignore`; names must be UTF-8 without control characters
 
-    error[TK0116]: solr/big is a pointer of Git LFS, not the file itself
+    error[TK0116]: solr/big is a Git LFS pointer, not the file itself
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
       | ^^^^^^^^^^^^^ mounted here
-      = help: commit the file itself: take its pattern out of .gitattributes, and add it again
+      = help: commit the file itself: remove its pattern from .gitattributes, and add it again
     "#);
 }
 
@@ -324,12 +324,12 @@ fn a_directory_is_validated_with_its_mounts() {
     std::fs::remove_dir_all(scene.repository.path().join("solr")).expect("the work tree is ours");
     let refused = scene.treekeeper.run(&["validate", &directory]).expect(1);
     assert_snapshot!(scene.words(&refused.stderr), @r#"
-    error[TK1302]: there is no file solr/shop, and no directory with files
+    error[TK1302]: solr/shop does not exist, or is an empty directory
      --> REPOSITORY/treekeeper.toml:3:1
       |
     3 | from = "solr/shop"
       | ^^^^^^^^^^^^^^^^^^ nothing to mount
-      = help: `from` is relative to the directory of this file; git keeps no empty directories
+      = help: `from` is relative to the directory of this file, and git does not store empty directories
 
     error: the tree files have 1 error
     "#);
@@ -369,18 +369,18 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
     commit  <second>  TIME  Ada <ada@example.com>
             a tree of REPOSITORY
     synced  <second> by MACHINE at TIME
-    live    as in the files
+    live    matches the files
     ");
     commit("bad", "server:\n  port: 1\n  port: 2\n");
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
     INFO VCS Version: <bad>
     INFO ZK Version: <second>
-    error[TK1308]: the key port is there already
+    error[TK1308]: duplicate key port
      --> spring/application.yaml:3:3
       |
     3 |   port: 2
       |   ^^^^
-      = help: write each key once, with its value in its place
+      = help: write each key once, directly with its value
 
     error: the tree files have 1 error; nothing was written
     ");
@@ -412,7 +412,7 @@ fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
         "nothing is undone"
     );
     scene.configure("[[after_sync]]\npaths = ['/configs/**']\nrun = []\n");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"error[TK1110]: the configuration: [[after_sync]]: it needs `paths`, and `run` with a program");
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"error[TK1110]: the machine configuration: [[after_sync]]: it requires `paths`, and `run` with a program");
 }
 
 #[test]
@@ -422,8 +422,8 @@ fn no_tree_file_takes_over_what_a_running_system_keeps() {
     assert_snapshot!(scene.refusal(&["sync"], 1), @r#"
     INFO VCS Version: <solr>
     INFO ZK Version: <first>
-    error[TK1303]: a tree file defines /collections: a sync would delete what a running system keeps in /collections
-    hint: rename the znode; if this is meant, add it to `allow` in [roots] of the configuration: allow = ["/collections"]
+    error[TK1303]: a tree file defines /collections: a sync would delete the runtime state in /collections
+    hint: rename the znode; if this is meant, add it to `allow` in [roots] of the machine configuration: allow = ["/collections"]
     "#);
     scene.configure("[roots]\nallow = ['/collections']\n");
     scene.treekeeper.run(&["sync"]).expect(0);

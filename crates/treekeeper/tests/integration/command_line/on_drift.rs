@@ -42,7 +42,7 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 1 znode in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     ~ /app/both
     ~ /app/ours
     note: drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs

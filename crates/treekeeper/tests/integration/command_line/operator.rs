@@ -24,15 +24,15 @@ fn a_stop_is_ended_by_resume() {
     let before = version(&scene);
     assert_snapshot!(scene.said(&["stop", "--reason", "fire"]), @"
     ALL STOP: no host deploys and no sync runs.
-    hint: `treekeeper resume` ends it
+    hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(version(&scene), json!(null));
     assert_snapshot!(scene.printed(&["status"]), @"
-    ALL STOP, by MACHINE since TIME: fire. `treekeeper resume` ends it.
+    ALL STOP, by MACHINE since TIME: fire. `treekeeper resume` lifts the stop.
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
@@ -43,7 +43,7 @@ fn a_stop_is_ended_by_resume() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
 }
@@ -54,8 +54,8 @@ fn a_second_stop_keeps_what_the_first_replaced() {
     let before = version(&scene);
     scene.said(&["stop", "--reason", "fire"]);
     assert_snapshot!(scene.said(&["stop", "--reason", "and flood"]), @r"
-    The cluster was stopped already.
-    hint: `treekeeper resume` ends it
+    The cluster is already stopped.
+    hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(stop_note(&scene)["reason"], "and flood");
     assert_eq!(stop_note(&scene)["replaced"], before.to_string());
@@ -75,16 +75,16 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     let before = version(&scene);
     scene.session.set("/hosts", br#"{"version":null,"why":"disk"}"#);
     assert_snapshot!(scene.printed(&["status"]), @"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` ends it.
+    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["stop"]), @r"
-    The cluster was stopped already.
-    hint: `treekeeper resume` ends it
+    The cluster is already stopped.
+    hint: `treekeeper resume` lifts the stop
     ");
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(
@@ -102,28 +102,28 @@ fn resume_to_a_named_version() {
         assert_eq!(version(&scene), json!(null), "{no_commit}");
     }
     assert_snapshot!(scene.refusal(&["resume", "127"], 1), @r#"
-    error[TK1205]: "127" is no commit that was deployed here
-    hint: name another one by its complete id; `treekeeper resume` alone puts back what the stop replaced
+    error[TK1205]: "127" is not a commit that was deployed to this cluster
+    hint: pass the full id of another commit; without an argument, `treekeeper resume` restores the version from before the stop
     "#);
     let other = "0123456789012345678901234567890123456789";
     assert_snapshot!(scene.refusal(&["resume", other], 1), @"
     error[TK1205]: HEX is not a branch, tag or commit of the repository
-    hint: list what there is: git ls-remote URL
+    hint: list the branches and tags: git ls-remote URL
     ");
     assert_eq!(version(&scene), json!(null), "git knows that it is no commit");
     let blind = Treekeeper::without_repository(&scene.connect);
     assert_snapshot!(scene.both(&blind.run(&["resume", other, "--force"])), @"
     Resumed: hosts should run HEX.
-    warning: the tree is still that of <first short>, which was deployed last: the next sync changes it
+    warning: the live tree is still at <first short>, the last deployed commit; the next sync updates it
     ");
     assert_eq!(version(&scene), json!(other));
     assert_snapshot!(scene.printed(&["status"]), @"
     At 012345678901, no hosts.
     version   HEX
     deployed  <first short> by MACHINE at TIME
-              the version was altered by hand since
+              the version has since been changed manually
     drift     not known: HEX is not a branch, tag or commit of the repository
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
 }
@@ -149,28 +149,28 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     scene.session.set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(scene.printed(&["status"]), @"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` ends it.
+    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     version   None
     deployed  <first short>
-    applying  HEX, 3 of 9 batches are in the tree
-              begun by MACHINE at TIME
+    applying  HEX, 3 of 9 batches applied
+              started by MACHINE at TIME
     drift     not known: a sync is incomplete
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["resume"]), @r"
-    Resumed with the version False: the tree is incomplete, hosts hold until the next sync has finished it.
-    3 of 9 batches of 012345678901 are in the tree: `treekeeper sync` finishes it.
+    Resumed with the version False: the tree is incomplete, so hosts wait until the next sync finishes it.
+    3 of 9 batches of 012345678901 were applied: `treekeeper sync` finishes it.
     ");
     assert_eq!(version(&scene), json!(false));
     assert_snapshot!(scene.printed(&["status"]), @"
-    Incomplete: 3 of 9 batches of 012345678901 are in the tree; the next sync finishes it.
+    Incomplete: 3 of 9 batches of 012345678901 were applied; the next sync finishes it.
     version   False
     deployed  <first short>
-    applying  HEX, 3 of 9 batches are in the tree
-              begun by MACHINE at TIME
+    applying  HEX, 3 of 9 batches applied
+              started by MACHINE at TIME
     drift     not known: a sync is incomplete
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["sync"]), @r"
@@ -187,22 +187,22 @@ fn a_stop_before_the_first_sync_holds_it() {
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(scene.printed(&["status"]), @r"
-    Never synced: there is no /hosts.
+    Never synced: /hosts does not exist.
     lock      free
     ");
     assert_snapshot!(scene.said(&["stop"]), @"
     ALL STOP: no host deploys and no sync runs.
-    hint: `treekeeper resume initial` ends it
+    hint: `treekeeper resume initial` lifts the stop
     ");
     assert_eq!(version(&scene), json!(null));
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["resume"], 1), @"
-    error[TK1117]: no version to go back to is recorded
-    hint: name it: `treekeeper resume VERSION`, with the commit that the hosts run
+    error[TK1117]: no previous version is recorded
+    hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     assert_snapshot!(scene.said(&["resume", "initial"]), @"Resumed: hosts should run initial.");
     scene.said(&["sync"]);
@@ -212,14 +212,14 @@ fn a_stop_before_the_first_sync_holds_it() {
 fn a_pause_ends_with_the_next_sync() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     let before = version(&scene);
-    assert_snapshot!(scene.said(&["pause"]), @"Paused: the version is False, hosts hold; the next sync, or `treekeeper resume`, ends it.");
+    assert_snapshot!(scene.said(&["pause"]), @"Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper resume`.");
     assert_eq!(version(&scene), json!(false));
     assert_snapshot!(scene.printed(&["status"]), @"
-    Paused: the version is False; the next sync does not wait for hosts to converge. `treekeeper resume` ends it.
+    Paused: hosts will not deploy (the version is False), and the next sync does not wait for them. `treekeeper resume` ends the pause.
     version   False
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.said(&["pause"]);
@@ -249,10 +249,10 @@ fn a_pause_does_not_lift_a_stop() {
     scene.said(&["pause"]);
     scene.said(&["stop"]);
     assert_snapshot!(scene.refusal(&["pause"], 5), @r"
-    refused[TK1001]: the cluster is stopped, and a pause would lift that
-    hint: `treekeeper resume` ends the stop
+    refused[TK1001]: the cluster is stopped, and pausing would lift the stop
+    hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed with the version False: the cluster was paused before it was stopped, and is again.");
+    assert_snapshot!(scene.said(&["resume"]), @"Resumed with the version False: the cluster was paused before the stop, and is paused again.");
     assert_eq!(
         version(&scene),
         json!(false),
@@ -269,7 +269,7 @@ fn resume_of_a_cluster_that_runs_changes_nothing() {
     scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
     assert_snapshot!(scene.refusal(&["resume"], 1), @r"
     error[TK1117]: the cluster is neither stopped nor paused: its version is by-hand
-    hint: to set another version, name it; `resume --sync` and `resume --heal` end the pauses of daemons
+    hint: to set another version, pass it as an argument; `resume --sync` and `resume --heal` resume automatic syncs and self-healing
     ");
     assert_snapshot!(scene.said(&["resume", before.as_str().unwrap()]), @"Resumed: hosts should run <first>.");
 }

@@ -15,7 +15,7 @@ fn parse_prints_json() {
     treekeeper.file("b.zk", "/b\n/b\n");
     let output = treekeeper.run(&["parse", "b.zk"]).expect(1);
     assert_snapshot!(output.stderr, @r"
-    error[TK0105]: the node /b is there already
+    error[TK0105]: the znode /b is already defined
      --> b.zk:2:1
       |
     2 | /b
@@ -24,7 +24,7 @@ fn parse_prints_json() {
       |
     1 | /b
       | -- first here
-      = help: put everything of the node below one line
+      = help: merge the two definitions
 
     error: the tree files have 1 error
     ");
@@ -152,12 +152,12 @@ fn quiet_prints_errors_only() {
     assert_snapshot!(scene.refusal(&["sync", "-q"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_eq!(scene.said(&["-q", "resume"]), "");
     assert_eq!(scene.said(&["-q", "pause"]), "");
     // The number of a backup is the way back, so it is always printed.
-    assert_snapshot!(scene.said(&["-q", "set", "/a", "n=3"]), @"Saved 1 znode in backup 3: `treekeeper restore 3` puts the data back.");
+    assert_snapshot!(scene.said(&["-q", "set", "/a", "n=3"]), @"Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.");
 }
 
 #[test]
@@ -165,20 +165,20 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.said(&["sync", "-v"]), @"
-    DEBUG reads the version and treekeeper's state: what is deployed, and whether it is stopped
-    DEBUG asks git for the commit to deploy; <first short> is deployed
-    DEBUG asks git whether <second short> descends from <first short>, which is deployed
+    DEBUG reads the cluster version and treekeeper's state
+    DEBUG fetches the commit to deploy; <first short> is deployed
+    DEBUG checks that <second short> descends from the deployed commit <first short>
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     DEBUG reads the tree files of <second short>
-    DEBUG reads the hosts: a commit is deployed once all of them have the one before
-    DEBUG takes the cluster lock, after which all that was read so far is read again
-    DEBUG reads the hosts: a commit is deployed once all of them have the one before
+    DEBUG reads the hosts, which must all run the deployed commit
+    DEBUG acquires the cluster lock, then rereads the cluster
+    DEBUG reads the hosts, which must all run the deployed commit
     INFO Version mismatch detected, resyncing
-    DEBUG compares /a with the files: only what differs is written
+    DEBUG compares /a with the files, to write only the differences
     INFO Importing a.zk
-    DEBUG sends 1 change in one transaction: all of it is applied, or nothing
-    DEBUG reads what was written
+    DEBUG sends 1 change in one atomic transaction
+    DEBUG verifies the written znodes
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
@@ -195,7 +195,7 @@ fn programs_that_collect_logs_get_times() {
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
-    TIME INFO Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    TIME INFO Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     let json = scene
         .treekeeper

@@ -20,23 +20,23 @@ fn another_path_of_the_same_repository() {
     assert_snapshot!(scene.refusal(&["sync", "--path", "staging"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    refused[TK1014]: earlier syncs of this tree read the files in production, this one would read the files in staging
-    hint: if this one is to take over: `treekeeper sync --adopt`
+    refused[TK1014]: earlier syncs of this tree read the files in production, but this one would read the files in staging
+    hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     scene.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
     scene.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);
     assert_snapshot!(scene.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     // What was deployed is compared, not what the commit would mean here.
-    assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are as the files say.");
+    assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
     assert_snapshot!(scene.said(&["sync", "--path", "staging", "--adopt"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
-    Saved 2 znodes in backup 2: `treekeeper restore 2` puts the data back.
+    Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     ~ /app
     - /app/keep
     Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction.
@@ -52,8 +52,8 @@ fn a_version_that_was_never_deployed() {
     let next = scene.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
     scene.treekeeper.run(&["stop"]).expect(0);
     assert_snapshot!(scene.said(&["resume", &next]), @"
-    The stop is lifted, and hosts hold until the next sync: the tree is that of <first short>, not of <next short>.
-    hint: `treekeeper sync --revision <next>` deploys it; to let hosts run it with this tree: `treekeeper resume <next> --force`
+    The stop is lifted, but hosts wait for the next sync: the live tree is at <first short>, not at <next short>.
+    hint: `treekeeper sync --revision <next>` deploys it; to let hosts run it with the current tree, use `treekeeper resume <next> --force`
     ");
     assert_eq!(scene.session.json("/hosts")["version"], false);
     scene.treekeeper.run(&["resume", &next, "--force"]).expect(0);
@@ -64,14 +64,14 @@ fn a_version_that_was_never_deployed() {
     INFO ZK Version: <next>
     INFO Importing a.zk
     ~ /a
-    warning: the version had been altered by hand since the last sync
+    warning: the version had been changed manually since the last sync
     Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
-    Already at <next short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <next short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
 }
 
@@ -177,7 +177,7 @@ fn a_cluster_below_our_own_roots() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1017]: the plan changes the version or the state of another cluster, which begins at /teams/web and was last synced by ann@ci-2
+    refused[TK1017]: the plan changes the version or the state of another cluster, which is rooted at /teams/web and was last synced by ann@ci-2
     hint: leave it alone with `protect = ["/teams/web/**"]` in [delete] of treekeeper.toml; if it is gone for good, delete /teams/web/treekeeper/state and /teams/web/hosts yourself
     "#);
     scene.commit(
@@ -252,8 +252,8 @@ fn a_hosts_node_that_grew() {
     };
     scene.session.set("/hosts", data(70_000).as_bytes());
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1136]: /hosts has 70065 bytes, more than 65536
-    hint: every step writes all of it: move what isn't the hosts' to another znode
+    error[TK1136]: /hosts has 70065 bytes; the limit is 65536
+    hint: every batch rewrites this znode: move unrelated data to another znode
     ");
     scene.session.set("/hosts", data(60_000).as_bytes());
     scene.said(&["sync"]);

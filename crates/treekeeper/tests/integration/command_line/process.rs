@@ -24,7 +24,7 @@ fn too_few_open_files_are_said_before_anything_begins() {
             .expect("a shell");
         assert_eq!(output.status.code(), Some(1), "{files}");
         let said = String::from_utf8_lossy(&output.stderr);
-        let expected = format!("error: only {files} files may be open at once, 64 are needed\nhint: ");
+        let expected = format!("error: the open file limit is {files}, but at least 64 is required\nhint: ");
         assert!(said.starts_with(&expected), "{said}");
     }
 }
@@ -55,7 +55,7 @@ fn files_with_secrets_are_private_or_are_reported() {
     scene.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
     let said = scene.said(&["get", "/a"]);
     let said = said.replace(&scene.treekeeper.home().display().to_string(), "HOME");
-    assert_snapshot!(said, @"warning: others can read HOME/digest, which holds a secret: `chmod 600 HOME/digest`");
+    assert_snapshot!(said, @"warning: HOME/digest contains a secret and is readable by other users: run `chmod 600 HOME/digest`");
     // The secret itself, in place of where it is kept.
     for place in [
         "file = 'ann:secret'",

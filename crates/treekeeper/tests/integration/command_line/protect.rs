@@ -22,18 +22,18 @@ fn what_the_configuration_protects_is_not_deleted() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1012]: the plan deletes /roles/web, protected by /roles/* in [delete] of the configuration
-    hint: remove the glob from `protect` in [delete] of this machine's configuration (`--allow-delete` does not lift it)
+    refused[TK1012]: the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
+    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
     ");
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     - /roles/web
     - /tmp/x
-    ! /roles/web must not be deleted: it is protected by /roles/* in [delete] of the configuration
+    ! /roles/web cannot be deleted: it is protected by /roles/* in [delete] of the machine configuration
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). It cannot be applied.
     Plan for commit <less short>:
-    A sync would be refused now:
-      - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the configuration
-    hint: remove the glob from `protect` in [delete] of this machine's configuration (`--allow-delete` does not lift it)
+    A sync would be blocked now:
+      - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
+    hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
     ");
     let dry = scene.treekeeper.run(&["sync", "--dry-run", "--force"]).expect(3);
     assert!(
@@ -58,8 +58,8 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1012]: the plan deletes /roles/web, protected by /roles/** in treekeeper.toml of the repository
-    hint: remove the glob from treekeeper.toml in a commit that deletes nothing it covers, sync that, and delete in a later commit (`--allow-delete` does not lift it)
+    refused[TK1012]: the plan deletes /roles/web, protected by /roles/** in the repository file
+    hint: remove the glob from the repository file and sync that commit, then delete the znodes in a later commit (`--allow-delete` does not override it)
     ");
     scene.commit("at once", &[("a.zk", LESS)]);
     assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "9"], 3), @"
@@ -68,7 +68,7 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** since the deployed commit
-    hint: a commit can't lift a protection and delete what it protected at once: first sync one that only removes the glob, then one that deletes (`--allow-delete` does not lift it)
+    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
     ");
     // Neither a rollback nor an import bypasses it.
     scene.treekeeper.run(&["rollback", "main"]).expect(3);
@@ -79,7 +79,7 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
         .expect(3);
     assert_snapshot!(scene.words(&import.stderr), @"
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** since the deployed commit
-    hint: a commit can't lift a protection and delete what it protected at once: first sync one that only removes the glob, then one that deletes (`--allow-delete` does not lift it)
+    hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
     ");
     // Two commits, one after the other, work.
     scene.commit("lifted", &[("a.zk", ALL)]);
@@ -105,11 +105,11 @@ fn settings_of_the_repository_that_hold_anything_else() {
     assert_snapshot!(refused("[delete]\nprotect = ['roles/**']\n"), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob begins with a slash, such as /roles/**
+    error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**
     hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     "#);
     scene.configure("[delete]\nprotect = ['/a//b']\n");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the configuration: "/a//b" in `protect`: there is nothing between two slashes, or after the last one"#);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the machine configuration: "/a//b" in `protect`: a glob cannot have an empty segment or a trailing slash"#);
 }
 
 #[test]
@@ -121,8 +121,8 @@ fn a_commit_without_tree_files_deletes_nothing() {
     assert_snapshot!(refused, @r"
     INFO VCS Version: <empty>
     INFO ZK Version: <first>
-    refused[TK1013]: the commit has no tree files, and pruning would delete all that earlier ones defined: 2 top-level znodes
-    hint: if the files are elsewhere now, name their directory with `--path`; to delete everything, commit files that say so, or sync without `--prune-roots`, which leaves the znodes as orphans
+    refused[TK1013]: the commit has no tree files, so pruning would delete everything that earlier commits defined: 2 top-level znodes
+    hint: if the files have moved, pass their directory with `--path`; to delete everything, commit files that say so, or sync without `--prune-roots`, which leaves the znodes as orphans
     ");
     assert_eq!(
         scene.refusal(&["sync", "--prune-roots", "--allow-delete", "100"], 3),
@@ -132,7 +132,7 @@ fn a_commit_without_tree_files_deletes_nothing() {
     INFO VCS Version: <empty>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    note: /roles, /tmp are no longer in the files and stay; `treekeeper sync --repair --prune-roots` deletes them
+    note: /roles, /tmp are no longer in the files, but are kept; `treekeeper sync --repair --prune-roots` deletes them
     Synced to <empty short>: 0 created, 0 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.freeze_tree(), tree);
@@ -146,7 +146,7 @@ fn a_directory_that_is_not_there_deletes_nothing() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1206]: directory trees is not in commit <second>
-    hint: set the directory that holds the tree files with --path
+    hint: set the directory of the tree files with --path
     ");
 }
 
@@ -200,7 +200,7 @@ fn protected_znodes_of_an_application_hold_up_no_sync() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    note: 5 znodes stay, such as /a/queue/job0: they are protected, and no tree file defined them
+    note: 5 znodes are kept, such as /a/queue/job0: they are protected, and no tree file defined them
     Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(scene.session.children("/a/queue").len(), 5);

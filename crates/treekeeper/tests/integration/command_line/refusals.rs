@@ -35,16 +35,16 @@ fn zookeeper_that_cannot_be_reached() {
         scene.words(&output.expect(1).stderr)
     };
     assert_snapshot!(said(&["sync"]), @"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
     ");
     assert_snapshot!(said(&["status"]), @"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
     ");
     assert_snapshot!(said(&["stop"]), @"
-    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server opens a session: Connection refused (os error 111)
-    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server listens there, and that it doesn't speak TLS ([auth.tls])
+    error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
+    hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, and whether it requires TLS ([auth.tls])
     ");
 }
 
@@ -64,7 +64,7 @@ fn a_chroot_that_is_not_there() {
     };
     assert_snapshot!(said(&["sync"]), @r"
     error[TK1107]: the chroot /CHROOT/nowhere does not exist
-    hint: create it: `zkCli.sh create /CHROOT/nowhere`, or correct the connection string
+    hint: create it with `zkCli.sh create /CHROOT/nowhere`, or correct the connection string
     ");
     for arguments in [
         &["tree"][..],
@@ -85,26 +85,26 @@ fn all_stop() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <next short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1001] the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["sync", "--force"]), @"
     CRITICAL ALL STOP, cluster version is None
@@ -138,7 +138,7 @@ fn a_stop_with_a_reason_shows_it() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
 }
 
@@ -157,13 +157,13 @@ fn versions_that_are_none_at_all() {
     }
     set_version(&scene, "true");
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1114]: /hosts has the version true, which is neither a string, a number, None nor False
-    hint: an operator sets it: `treekeeper resume VERSION`, with the commit that the hosts run
+    error[TK1114]: /hosts has the version true, which is not a string, a number, None or False
+    hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     set_version(&scene, "[\"a\", 1]");
     assert_snapshot!(scene.refusal(&["sync"], 1), @r#"
-    error[TK1114]: /hosts has the version ["a",1], which is neither a string, a number, None nor False
-    hint: an operator sets it: `treekeeper resume VERSION`, with the commit that the hosts run
+    error[TK1114]: /hosts has the version ["a",1], which is not a string, a number, None or False
+    hint: run `treekeeper resume VERSION` with the commit that the hosts run
     "#);
 }
 
@@ -173,7 +173,7 @@ fn hosts_without_a_version() {
     scene.session.set("/hosts", br#"{"owner":"jim"}"#);
     assert_snapshot!(scene.refusal(&["sync"], 1), @r"
     error[TK1114]: /hosts has no version
-    hint: an operator sets it: `treekeeper resume VERSION`, with the commit that the hosts run
+    hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     assert_eq!(
         scene.refusal(&["sync", "--force"], 1),
@@ -191,8 +191,8 @@ fn hosts_with_raw_data() {
     let scene = waiting();
     scene.session.set("/hosts", b"raw words");
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1114]: /hosts holds data that are not a JSON object
-    hint: look at it (`treekeeper tree`), and set it: `treekeeper resume VERSION`
+    error[TK1114]: /hosts holds data that is not a JSON object
+    hint: inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`
     ");
     assert_eq!(
         scene.refusal(&["sync", "--force"], 1),
@@ -216,8 +216,8 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, name another znode as `path` in [hosts]; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 4), @"
     INFO VCS Version: <next>
@@ -226,20 +226,20 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, name another znode as `path` in [hosts]; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <next short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1002] host alpha has not converged (no version -> <first>)
       - [TK1002] host gamma has not converged (7 -> <first>)
       - [TK1002] host zeta has not converged (old -> <first>)
-    hint: if /hosts belongs to another program, name another znode as `path` in [hosts]; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
     scene.treekeeper.run(&["sync", "--force"]).expect(0);
 }
@@ -254,14 +254,14 @@ fn a_held_lock() {
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
-    hint: `treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it hangs: `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE`
+    hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_snapshot!(scene.refusal(&["sync", "--force", "--lock-wait", "1"], 6), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s, still after 1 s of waiting
-    hint: `treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it hangs: `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE`
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s, even after waiting 1 s
+    hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -277,8 +277,8 @@ fn a_candidate_left_by_hand() {
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
-    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/by-hand--0000000000, left by hand (not ephemeral: it will never expire; data "jim was here")
-    hint: `treekeeper lock show` shows who waits; if it is no longer needed: `treekeeper lock break /ZktoolsLocks/,hosts/by-hand--0000000000`
+    refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/by-hand--0000000000, created manually (not ephemeral, so it will never expire; data "jim was here")
+    hint: `treekeeper lock show` shows the queue; if the lock is no longer needed, run `treekeeper lock break /ZktoolsLocks/,hosts/by-hand--0000000000`
     "#);
 }
 
@@ -295,8 +295,8 @@ fn several_refusals_at_once() {
     ERROR Version mismatch detected, can't resync since host lame has not converged (old -> <next>)
     refused[TK1002]: 1 host has not converged
     refused[TK1003]: <first short> is older than the deployed commit <next short>
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
-    hint: if the history was changed on purpose: `treekeeper sync --allow-rewind`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
     ");
 }
 
@@ -309,9 +309,9 @@ fn configuration_that_is_wrong() {
         assert_eq!(scene.freeze().len(), 1);
         scene.words(&output.stderr)
     };
-    assert_snapshot!(said("lock = 'kazoo'\nlokc_wait = '3s'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:1: there is no key `lokc_wait` here; there are `zookeeper`, `overlay`, `lock`, `lock_wait`, `bump`, `repair`, `on_drift`, `mount`, `after_sync`, `before_sync`, `cluster`, `notify`, `git`, `hosts`, `roots`, `delete`, `ownership`, `backup`, `secrets`, `limits`, `auth`, `serve`, `agent`, `commit_status`, `webhook`");
-    assert_snapshot!(said("[git]\nurl = 'x'\nbrunch = 'main'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:3:1: there is no key `brunch` here; there are `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`");
-    assert_snapshot!(said("lock = 'flock'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: lock is one of `zktools`, `kazoo`, `both`, not `flock`");
+    assert_snapshot!(said("lock = 'kazoo'\nlokc_wait = '3s'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:1: unknown key `lokc_wait`; expected `zookeeper`, `overlay`, `lock`, `lock_wait`, `bump`, `repair`, `on_drift`, `mount`, `after_sync`, `before_sync`, `cluster`, `notify`, `git`, `hosts`, `roots`, `delete`, `ownership`, `backup`, `secrets`, `limits`, `auth`, `serve`, `agent`, `commit_status`, `webhook`");
+    assert_snapshot!(said("[git]\nurl = 'x'\nbrunch = 'main'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:3:1: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`");
+    assert_snapshot!(said("lock = 'flock'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: lock must be one of `zktools`, `kazoo`, `both`, not `flock`");
     assert_snapshot!(said("lock = \n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: string values must be quoted, expected literal string");
     assert_snapshot!(said("lock_wait = 'soon'\n"), @r#"error[TK1110]: lock_wait = "soon" is not a duration such as "30s""#);
     scene.configure("");
@@ -341,7 +341,7 @@ fn credentials_never_leave_the_machine_in_the_clear() {
     let output = treekeeper
         .run(&["--config", config, "-z", "zk.example.com:2181", "tree"])
         .expect(1);
-    assert_snapshot!(output.stderr, @"error[TK1110]: credentials would go to zk.example.com:2181 in the clear: use TLS, or set `allow_plaintext = true` in [auth]");
+    assert_snapshot!(output.stderr, @"error[TK1110]: credentials would be sent to zk.example.com:2181 unencrypted: use TLS, or set `allow_plaintext = true` in [auth]");
 }
 
 #[test]
@@ -349,20 +349,20 @@ fn a_state_of_another_release() {
     let scene = waiting();
     scene.session.set("/treekeeper/state", br#"{"schema":99}"#);
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    error[TK1115]: cannot read /treekeeper/state: its schema is 99, this release reads 1
-    hint: use the release of treekeeper that wrote it, or newer; if it was damaged by hand, delete it: the next sync creates it again
+    error[TK1115]: cannot read /treekeeper/state: its schema is 99, but this release reads 1
+    hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
     ");
     assert_snapshot!(scene.printed(&["status"]), @"
-    Broken: cannot read /treekeeper/state: its schema is 99, this release reads 1.
+    Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
     version   <first>
-    drift     not known: cannot read /treekeeper/state: its schema is 99, this release reads 1
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    drift     not known: cannot read /treekeeper/state: its schema is 99, but this release reads 1
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.session.set("/treekeeper/state", b"not json");
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
     error[TK1115]: cannot read /treekeeper/state: expected ident at line 1 column 2
-    hint: use the release of treekeeper that wrote it, or newer; if it was damaged by hand, delete it: the next sync creates it again
+    hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
     ");
 }
 
@@ -377,7 +377,7 @@ fn a_first_sync_that_meets_a_held_lock_leaves_initial() {
     INFO ZK Version: initial
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
-    hint: `treekeeper lock show` shows who waits; to wait for it, add `--lock-wait 5min`; if it hangs: `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE`
+    hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     assert_eq!(scene.session.text("/hosts"), r#"{"version":"initial"}"#);
 }
@@ -390,8 +390,8 @@ fn pruning_at_an_equal_version_says_why_nothing_went() {
     assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
-    Already at <less short>; the live tree was not compared (treekeeper diff, or --repair).
-    hint: an equal version is not synced again, so nothing was pruned: add `--repair`
+    Already at <less short>. The live tree was not compared; use `treekeeper diff` or --repair.
+    hint: this commit is already deployed, so nothing was pruned: add `--repair`
     ");
     scene.said(&["sync", "--prune-roots", "--repair"]);
     assert!(!scene.session.exists("/b"));

@@ -67,8 +67,8 @@ fn one_deployment_shows_what_its_commit_changed() {
     2 created, 0 changed, 0 deleted
     ");
     assert_snapshot!(scene.refusal(&["history", "show", "3"], 1), @"
-    error[TK1120]: the history has no deployment 3 that can be read
-    hint: `treekeeper history` shows them; an older commit can be named: `treekeeper rollback REV`
+    error[TK1120]: deployment 3 is not in the history, or cannot be read
+    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
 }
 
@@ -134,7 +134,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
 #[test]
 fn a_history_that_nobody_began() {
     let scene = Scene::new();
-    assert_snapshot!(scene.said(&["history"]), @"Nothing was deployed yet, or by no release that keeps a history.");
+    assert_snapshot!(scene.said(&["history"]), @"No deployments recorded yet.");
     assert_snapshot!(scene.printed(&["history", "--json"]), @r#"
     {
       "codes": [],
@@ -144,7 +144,7 @@ fn a_history_that_nobody_began() {
     }
     "#);
     scene.commit("first", ONE);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 1), @"error[TK1120]: nothing was deployed yet, so there is no way back");
+    assert_snapshot!(scene.refusal(&["rollback", "1"], 1), @"error[TK1120]: nothing has been deployed yet, so there is nothing to roll back to");
 }
 
 #[test]
@@ -158,8 +158,8 @@ fn a_cluster_without_history_gets_one_with_the_next_sync() {
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(entries(&scene), ["/treekeeper/history/0000000001"]);
     assert_snapshot!(scene.refusal(&["rollback", "2"], 1), @r"
-    error[TK1120]: the history reaches back 0 deployments before <third short>, not 2
-    hint: `treekeeper history` shows them; an older commit can be named: `treekeeper rollback REV`
+    error[TK1120]: the history has only 0 deployments before <third short>, not 2
+    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
 }
 
@@ -209,7 +209,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Rolled back to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
-    The cluster is pinned at <first short>: a plain sync is refused.
+    The cluster is pinned at <first short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
     assert_snapshot!(scene.printed(&["tree", "/a"]), @r"
@@ -223,7 +223,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     deployed  <first short> by MACHINE at TIME
     pinned    at <first short> by MACHINE since TIME; `treekeeper unpin` lifts it
     drift     none
-    branch    1 commit ahead, at <second short>, as of 0s ago (--fetch asks git)
+    branch    1 commit ahead, at <second short> (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @"3 <first short> TIME rollback +1 ~1 -1 MACHINE");
@@ -241,7 +241,7 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1006]: the cluster is pinned at <first short> by MACHINE since TIME
-    hint: ask whoever pinned it; `treekeeper unpin` lifts it, and the next sync then deploys the newest commit
+    hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
     ";
     let lines = |text: &str| {
         text.lines()
@@ -270,9 +270,9 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
     - /a/old
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <second short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
-    hint: ask whoever pinned it; `treekeeper unpin` lifts it, and the next sync then deploys the newest commit
+    hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
     ");
     // Drift is repaired while the cluster is pinned.
     let first = scene.repository.git(&["rev-parse", "HEAD~1"]);
@@ -330,15 +330,15 @@ fn steps_lead_further_back_and_never_to_what_was_undone() {
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<second>"}"#);
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<first>"}"#);
     assert_snapshot!(scene.refusal(&["rollback", "1"], 1), @r"
-    error[TK1120]: the history reaches back 0 deployments before <first short>, not 1
-    hint: `treekeeper history` shows them; an older commit can be named: `treekeeper rollback REV`
+    error[TK1120]: the history has only 0 deployments before <first short>, not 1
+    hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
     // Going forward step by step only takes naming the commit.
     let second = scene.repository.git(&["rev-parse", "--short=12", "HEAD~1"]);
     assert_eq!(went_to(&["rollback", second.trim()]), r#"{"version":"<second>"}"#);
     assert_snapshot!(scene.refusal(&["rollback", "no-such-tag"], 1), @r"
     error[TK1205]: no-such-tag is not a branch, tag or commit of the repository
-    hint: list what there is: git ls-remote URL
+    hint: list the branches and tags: git ls-remote URL
     ");
 }
 
@@ -347,12 +347,12 @@ fn a_rollback_to_what_is_deployed_pins_it() {
     let scene = scene();
     let tree = scene.freeze_tree();
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @"
-    Nothing to change: 2 znodes are as the files say.
+    Nothing to change: 2 znodes are in sync.
     INFO VCS Version: <second>
     INFO ZK Version: <second>
     INFO Importing a.zk
     Rolled back to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction.
-    The cluster is pinned at <second short>: a plain sync is refused.
+    The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
     assert_eq!(scene.freeze_tree(), tree);
@@ -360,8 +360,8 @@ fn a_rollback_to_what_is_deployed_pins_it() {
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>; the live tree was not compared (treekeeper diff, or --repair).
-    The cluster is pinned at <second short>: a plain sync is refused.
+    Already at <second short>. The live tree was not compared; use `treekeeper diff` or --repair.
+    The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
     assert_eq!(scene.freeze(), all, "it is pinned there already");
@@ -381,7 +381,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO ZK Version: <second>
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> <second>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version, or add `--force` to go back without them
+    hint: wait until the hosts report the version, or add `--force` to roll back without them
     ");
     let output = scene.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
     assert!(
@@ -395,13 +395,13 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 30 of 31 znodes, 97 %
-    hint: read the plan (`--dry-run`), then allow it once: add `--allow-delete 30`
+    hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
     ");
     scene.said(&["stop"]);
     assert_snapshot!(scene.refusal(&["rollback", "1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: an operator lifts it with `treekeeper resume`; `--force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `--force`
     ");
     assert_snapshot!(scene.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r"
     CRITICAL ALL STOP, cluster version is None
@@ -410,7 +410,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Rolled back to <first short>: 0 created, 0 changed, 30 deleted in 1 transaction.
-    The cluster is pinned at <first short>: a plain sync is refused.
+    The cluster is pinned at <first short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
 }
@@ -447,8 +447,8 @@ fn the_plan_of_a_refused_rollback_is_shown() {
     ~ /a
         ~ n = 2 -> 1
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    The rollback would be refused now:
+    The rollback would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <second>)
-    hint: wait until the hosts report the version, or add `--force` to go back without them
+    hint: wait until the hosts report the version, or add `--force` to roll back without them
     ");
 }

@@ -42,7 +42,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     });
     assert_snapshot!(scene.printed(&["hosts"]), @"
     0 of 2 hosts converged.
-    Rollout: first the canary web-1, then 1 other host.
+    Rollout: waiting for the canary web-1, then 1 other host.
     host   role  version       state
     web-1  -     <first short>  deploying, 1 commit behind
     web-2  -     <first short>  waiting, 1 commit behind
@@ -52,9 +52,9 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
-    rollout   first the canary web-1, then 1 other host
+    rollout   waiting for the canary web-1, then 1 other host
     host      web-1  <first short>  behind
     host      web-2  <first short>  behind
     ");
@@ -76,8 +76,8 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     assert_snapshot!(scene.refusal(&["sync"], 4), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
-    refused[TK1018]: no canary is there: web-1
-    hint: start the agent of one, or name others as `canary` in [hosts]; `treekeeper sync --force` syncs anyway, but hosts still wait for a known canary until it is back or drained
+    refused[TK1018]: no canary is online: web-1
+    hint: start the agent on a canary, or change `canary` in [hosts]; `treekeeper sync --force` syncs anyway, but hosts still wait for a known canary until it returns or is drained
     ");
 }
 

@@ -47,7 +47,7 @@ fn sarif_names_rules_places_and_messages() {
           }
         ],
         "message": {
-          "text": "a call is not evaluated; help: only values and operators are evaluated, never calls"
+          "text": "function calls are not supported; help: use only literal values and operators"
         },
         "ruleId": "TK0203",
         "ruleIndex": 19
@@ -68,7 +68,7 @@ fn sarif_names_rules_places_and_messages() {
           }
         ],
         "message": {
-          "text": "the value of token cannot be read; what is wrong with it may be secret"
+          "text": "the value of token is invalid; details are hidden because it may be a secret"
         },
         "ruleId": "TK0202",
         "ruleIndex": 18
@@ -91,7 +91,7 @@ fn sarif_names_rules_places_and_messages() {
           }
         ],
         "message": {
-          "text": "the property x is there already; help: keep one of the two lines"
+          "text": "the property x is already defined; help: keep one of the two lines"
         },
         "relatedLocations": [
           {
@@ -132,7 +132,7 @@ fn sarif_names_rules_places_and_messages() {
           }
         ],
         "message": {
-          "text": "the top-level node /a is defined by two .zk files; help: join the two definitions, or rename this file to .zkx to lay it over the other"
+          "text": "the top-level znode /a is defined in two .zk files; help: merge the two definitions, or rename this file to .zkx to make it an overlay"
         },
         "relatedLocations": [
           {
@@ -170,12 +170,12 @@ fn sarif_names_rules_places_and_messages() {
         "text": "A node has each property once. The type behind a node's name is the property `type`."
       },
       "help": {
-        "text": "TK0106 duplicate-property: a property that is there already\n\nA node has each property once. The type behind a node's name is the property\n`type`.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: keep one of the two lines.\n"
+        "text": "TK0106 duplicate-property: a property that is already defined\n\nA node has each property once. The type behind a node's name is the property\n`type`.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: keep one of the two lines.\n"
       },
       "id": "TK0106",
       "name": "duplicate-property",
       "shortDescription": {
-        "text": "a property that is there already"
+        "text": "a property that is already defined"
       }
     }
     "#);

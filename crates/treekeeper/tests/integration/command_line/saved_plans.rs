@@ -82,9 +82,9 @@ fn plan_says_where_it_saved_and_what_for() {
     let scene = Scene::synced(&[("a.zk", FIRST)]);
     let run = |arguments: &[&str], status| scene.both(&scene.treekeeper.run(arguments).expect(status));
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
-    Nothing to change: 4 znodes are as the files say.
+    Nothing to change: 4 znodes are in sync.
     Plan for commit <first short>:
-    Saved: `treekeeper apply plan.json` applies exactly this, if nothing moves until then.
+    Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     ");
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(run(&["plan", "--out", "plan.json", "--exit-code"], 2), @"
@@ -95,7 +95,7 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
     Plan for commit <second short>:
-    Saved: `treekeeper apply plan.json` applies exactly this, if nothing moves until then.
+    Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     ");
     scene.treekeeper.run(&["stop"]).expect(0);
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
@@ -106,27 +106,27 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
     Plan for commit <second short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
-    Saved to plan.json: `treekeeper apply plan.json` would be refused now, as the sync.
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    Saved to plan.json, but `treekeeper apply plan.json` would be blocked now, like a sync.
     ");
     assert_snapshot!(run(&["plan", "--out", "nowhere/plan.json"], 1), @"
     error: cannot write nowhere/plan.json: No such file or directory (os error 2)
-    hint: name a file in a directory that can be written to: `treekeeper plan --out FILE`
+    hint: choose a file in a writable directory: `treekeeper plan --out FILE`
     ");
     assert_snapshot!(run(&["plan", "--out", "/"], 1), @"
     error: cannot write /: it is a directory
-    hint: name a file in a directory that can be written to: `treekeeper plan --out FILE`
+    hint: choose a file in a writable directory: `treekeeper plan --out FILE`
     ");
     scene.commit("bad", &[("a.zk", "/a\n  n =\n")]);
     assert_snapshot!(run(&["plan", "--out", "bad.json", "--quiet"], 1), @"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> a.zk:2:3
       |
     2 |   n =
       |   ^^^
-      = help: write a value behind `=`: `name = 'text'`
+      = help: write a value after `=`: `name = 'text'`
 
     error: the tree files have 1 error; nothing was written
     No plan was saved.
@@ -154,7 +154,7 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
     assert_snapshot!(scene.refusal(&["apply", "plan.json"], 7), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    refused[TK1009]: the plan is applied already: the cluster is at its commit, and the tree is as it would make it
+    refused[TK1009]: the plan has already been applied: the cluster is at its commit, and the tree matches
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
     let json = scene
@@ -182,14 +182,14 @@ fn everything_that_changed_is_reported_and_nothing_written() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    refused[TK1009]: the plan is stale: things that it was made against have changed
+    refused[TK1009]: the plan is stale: the cluster has changed in several places since it was created
       - /a: expected data version 0, found data version 1
       - /a/b: expected data version 0, found data version 1
-      - /a/c: expected data version 0 of the znode created by 0xSESSION, found data version 0 of one created by 0xSESSION: it was deleted and created again
+      - /a/c: expected data version 0 of the znode created by 0xSESSION, found data version 0 of one created by 0xSESSION: it was deleted and recreated
       - /a/d: expected nothing to do, found no znode: it would have to be created
       - /a/e: expected no znode, found data version 0
-      - /a/f: expected nothing to do, found data version 0 of a znode that the files don't define
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+      - /a/f: expected nothing to do, found data version 0 of a znode that the files do not define
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -201,9 +201,9 @@ fn an_ephemeral_znode_below_what_is_deleted_is_reported() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
-    refused[TK1009]: the plan is stale: what it was made against has changed
-      - /a/b: expected a znode that may be deleted, found something below it that must stay: ephemeral znodes, or queued agents
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+    refused[TK1009]: the plan is stale: the cluster has changed since it was created
+      - /a/b: expected a znode that can be deleted, found descendants that must be kept: ephemeral znodes or queued agents
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -214,10 +214,10 @@ fn another_sync_and_a_hand_in_hosts_are_reported() {
     assert_snapshot!(without_numbers(&scene, &scene.refusal(&["apply", "plan.json"], 7)), @"
     INFO VCS Version: <second>
     INFO ZK Version: by hand
-    refused[TK1009]: the plan is stale: what it was made against has changed
+    refused[TK1009]: the plan is stale: the cluster has changed since it was created
       - /hosts: expected version <first> at data version 1, found version by hand at data version 2
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
-    warning: the version had been altered by hand since the last sync
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
+    warning: the version had been changed manually since the last sync
     ");
     scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
     scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
@@ -226,14 +226,14 @@ fn another_sync_and_a_hand_in_hosts_are_reported() {
     assert_snapshot!(without_numbers(&scene, &reported), @"
     INFO VCS Version: <second>
     INFO ZK Version: <third>
-    refused[TK1009]: the plan is stale: things that it was made against have changed
+    refused[TK1009]: the plan is stale: the cluster has changed in several places since it was created
       - /hosts: expected version by hand at data version 2, found version <third> at data version 3
       - /treekeeper/state: expected data version 1, found data version 2
       - /a: expected data version 0, found data version 1
       - /a/b: expected data version 0, found no znode
       - /a/c: expected data version 0, found no znode
       - /a/d: expected nothing to do, found no znode: it would have to be created
-    hint: nothing was written, and no flag overrides this: check what changed, then make a new plan: `treekeeper plan --out FILE`
+    hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
 
@@ -246,24 +246,24 @@ fn an_edited_file_and_other_files_are_refused() {
         scene.refusal(&["apply", name], 1)
     };
     assert_snapshot!(run("edited.json", &text.replace("/a/b", "/a/c")), @"
-    error[TK1121]: cannot apply edited.json: its digest doesn't fit what it holds: it was edited or damaged
-    hint: a plan is applied as it was made or not at all; make a new one: `treekeeper plan --out FILE`
+    error[TK1121]: cannot apply edited.json: its digest does not match its content: it was edited or damaged
+    hint: a saved plan can only be applied unmodified; create a new one with `treekeeper plan --out FILE`
     ");
     assert_snapshot!(run("newer.json", &text.replace("\"schema\":1", "\"schema\":9")), @"
-    error[TK1121]: cannot apply newer.json: its schema is 9, this release reads 1
-    hint: make a new one with this release: `treekeeper plan --out FILE`
+    error[TK1121]: cannot apply newer.json: its schema is 9, but this release reads 1
+    hint: create a new plan with this release: `treekeeper plan --out FILE`
     ");
     assert_snapshot!(run("half.json", &text[..100]), @"
-    error[TK1121]: cannot apply half.json: it is not a plan that `treekeeper plan --out` wrote (line 5, column 38)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    error[TK1121]: cannot apply half.json: it is not a plan written by `treekeeper plan --out` (line 5, column 38)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     assert_snapshot!(run("other.json", "{\"kind\":\"other\",\"schema\":1}"), @"
-    error[TK1121]: cannot apply other.json: it is not a plan that `treekeeper plan --out` wrote (its kind is `other`)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    error[TK1121]: cannot apply other.json: it is not a plan written by `treekeeper plan --out` (its kind is `other`)
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     assert_snapshot!(scene.refusal(&["apply", "absent.json"], 1), @"
     error[TK1121]: cannot read the plan absent.json: No such file or directory (os error 2)
-    hint: name a file that `treekeeper plan --out FILE` wrote
+    hint: pass a file written by `treekeeper plan --out FILE`
     ");
     // Other line endings and indents are the same plan.
     scene
@@ -281,7 +281,7 @@ fn the_gates_are_those_of_a_sync() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper apply FILE`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper apply FILE`
     ");
     assert_snapshot!(scene.said(&["apply", "plan.json", "--force"]), @"
     INFO VCS Version: <second>
@@ -299,7 +299,7 @@ fn the_gates_are_those_of_a_sync() {
     assert_snapshot!(scene.refusal(&["apply", "plan.json"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: a fire
-    hint: an operator lifts it with `treekeeper resume`, after which a new plan is needed; `treekeeper apply FILE --force` overrides it
+    hint: lift the stop with `treekeeper resume` and create a new plan, or override it with `treekeeper apply FILE --force`
     ");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
     let candidate = scene.session.create_candidate(candidate, b"somebody");
@@ -324,7 +324,7 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
       /a: 30 of 31 znodes, 97 %
-    hint: if that is meant, allow it once: add `--allow-delete 30` to `treekeeper apply FILE`
+    hint: if this is intended, add `--allow-delete 30` to `treekeeper apply FILE` to allow it once
     ");
     assert_snapshot!(scene.said(&["apply", "plan.json", "--allow-delete", "30"]), @"
     INFO VCS Version: <second>

@@ -273,7 +273,7 @@ fn it_starts_without_git_and_comes_up_with_it() {
     wait("the reason", || {
         get(&address, "/readyz")
             .1
-            .starts_with("git has not answered since ")
+            .starts_with("git has been unreachable since ")
     });
     let (status, verbose) = get(&address, "/readyz?verbose");
     assert!(
@@ -310,8 +310,8 @@ fn what_can_not_be_served_is_refused_before_it_starts() {
         desk.treekeeper.run(&all).expect(status).stderr
     };
     assert_snapshot!(refused(&["--listen", "0.0.0.0:7070"], 64), @"
-    error: other machines can reach 0.0.0.0:7070, and there are no tokens to know people by
-    hint: `treekeeper token new NAME --role admin` makes one; name the file with its line by `tokens` in [serve], or listen at 127.0.0.1
+    error: other machines can reach 0.0.0.0:7070, and no tokens are configured to authenticate users
+    hint: create one with `treekeeper token new NAME --role admin` and set `tokens` in [serve] to the file with its line, or listen on 127.0.0.1
     ");
     desk.treekeeper
         .file("tokens", format!("ada admin {}", "0".repeat(64)));
@@ -319,18 +319,18 @@ fn what_can_not_be_served_is_refused_before_it_starts() {
         .file("wrong", "ada admin tk_0123456789abcdef0123456789abcdef");
     let reachable = |tokens| ["--listen", "0.0.0.0:7070", "--tokens", tokens];
     assert_snapshot!(refused(&reachable("tokens"), 64), @"
-    error: other machines can reach 0.0.0.0:7070, and tokens would be sent in the clear
-    hint: name a certificate in [serve.tls], or set `allow_plaintext = true` in [serve] if a proxy has one
+    error: other machines can reach 0.0.0.0:7070, and tokens would be sent unencrypted
+    hint: configure a certificate in [serve.tls], or set `allow_plaintext = true` in [serve] if a proxy terminates TLS
     ");
     assert_snapshot!(refused(&reachable("wrong"), 1), @"
-    error[TK1110]: wrong:1: a token itself does not belong here, only its SHA-256
+    error[TK1110]: wrong:1: this is a token; the file must contain only its SHA-256 hash
     hint: `treekeeper token new NAME --role viewer` prints a token and its line
     ");
     assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is ok.");
     assert_snapshot!(refused(&["--listen", "somewhere"], 64), @r#"
-    error: cannot listen at "somewhere": this is no address with a port
-    hint: give an address such as 127.0.0.1:7070 or [::1]:0
+    error: cannot listen on "somewhere": this is no address with a port
+    hint: use an address such as 127.0.0.1:7070 or [::1]:0
     "#);
-    assert_snapshot!(refused(&["--poll", "0s"], 1), @"error[TK1110]: serve.poll and serve.rescan are at least 1s");
+    assert_snapshot!(refused(&["--poll", "0s"], 1), @"error[TK1110]: serve.poll and serve.rescan must be at least 1s");
     assert_snapshot!(refused(&["--check"], 0), @"The configuration is ok.");
 }

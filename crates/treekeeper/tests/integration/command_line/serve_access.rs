@@ -85,12 +85,12 @@ fn with_tokens_only_health_is_for_everybody() {
     {
       "codes": [],
       "hints": [
-        "send one as `Authorization: Bearer TOKEN`; `treekeeper token new` makes one"
+        "send one as `Authorization: Bearer TOKEN`; `treekeeper token new` creates one"
       ],
       "notes": [],
       "outcome": "refused",
       "reasons": [
-        "a token is needed"
+        "a token is required"
       ],
       "schema": 2,
       "warnings": []
@@ -120,7 +120,7 @@ fn tokens_are_read_again_when_asked() {
     let read = |header: &str| status(&address, "GET /api/v1/status", header);
     desk.treekeeper.file("tokens", "nonsense");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("still counts"), @"The configuration can't be used: the one before still counts.");
+    assert_snapshot!(daemon.line_with("still counts"), @"The new configuration is invalid; the previous one remains in effect.");
     assert_eq!(read(&first), 200);
     desk.treekeeper.file("tokens", "");
     let second = bearer(&token(&desk, "ben", "viewer"));
@@ -234,7 +234,7 @@ fn everything_but_the_address_follows_the_configuration() {
 
     configure("listen = '127.0.0.1:1'\nmetrics = 'open'");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("can't move"), @"error[TK1110]: treekeeper listens at 127.0.0.1:0, and can't move to 127.0.0.1:1 while it runs");
+    assert_snapshot!(daemon.line_with("can't move"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0, and cannot move to 127.0.0.1:1 without a restart");
     daemon.line_with("still counts");
     assert_eq!(answers(), [421, 401]);
 

@@ -227,7 +227,7 @@ fn an_audit_log_that_cannot_be_written_blocks_nothing() {
     assert_eq!(desk.session.json("/app")["n"], 1);
     let stopped = desk.treekeeper.run(&["stop"]).expect(0).stderr;
     assert!(
-        stopped.contains("warning: it was done, but is not in the audit log: "),
+        stopped.contains("warning: the action succeeded, but could not be recorded in the audit log: "),
         "{stopped}"
     );
     assert_eq!(desk.session.json("/hosts")["version"], Value::Null);

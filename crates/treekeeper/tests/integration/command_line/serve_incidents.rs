@@ -17,7 +17,7 @@ fn revoking_the_last_token_admits_nobody() {
     wait("the first look", || get(&address, "/readyz").0 == 200);
     desk.treekeeper.file("tokens", "# nobody\n");
     daemon.signal("-HUP");
-    daemon.line_with("The configuration was read again.");
+    daemon.line_with("Reloaded the configuration.");
     assert_eq!(get(&address, "/api/v1/status").0, 401);
 }
 
@@ -113,11 +113,11 @@ fn resume_ends_each_kind_of_pause() {
         run(&format!("pause {held} --until 1h"));
     }
     assert!(
-        run("resume --heal /app/b").starts_with("A wider pause still holds it. Healing of /app is paused")
+        run("resume --heal /app/b").starts_with("A wider pause still applies. Healing of /app is paused")
     );
     assert_eq!(
         run("resume --sync"),
-        "Syncs by daemons are not paused any more.\n"
+        "Syncs by daemons are no longer paused.\n"
     );
     assert_eq!(pauses(), 3);
     assert!(run("resume --heal /app").contains("the 1 narrower pause left"));

@@ -50,13 +50,13 @@ fn orders_are_taken_from_those_who_may_give_them() {
         order("resume", &admin, r#"{"version":"nonsense"}"#),
     ];
     assert_snapshot!(said.join("\n"), @r#"
-    stop : 403 viewer is viewer, and this needs operator
-    stop ["fire"]: 400 the body is not what this takes: invalid type: sequence, expected a map at line 1 column 0
+    stop : 403 viewer has the role viewer, and this action requires operator
+    stop ["fire"]: 400 invalid request body: invalid type: sequence, expected a map at line 1 column 0
     stop {"reason":"fire"}: 202
-    resume {}: 403 operator is operator, and this needs admin
-    sync {"force":true}: 403 operator is operator, and this needs admin
-    rollback {"target":"1"}: 403 operator is operator, and this needs admin
-    resume {"version":"nonsense"}: 404 "nonsense" is no commit that was deployed here
+    resume {}: 403 operator has the role operator, and this action requires admin
+    sync {"force":true}: 403 operator has the role operator, and this action requires admin
+    rollback {"target":"1"}: 403 operator has the role operator, and this action requires admin
+    resume {"version":"nonsense"}: 404 "nonsense" is not a commit that was deployed to this cluster
     "#);
     assert!(!desk.version().contains(&first), "{}", desk.version());
     let stop = desk.session.json("/treekeeper/state")["stop"].clone();
@@ -127,7 +127,7 @@ fn people_without_zookeeper_ask_the_daemon() {
     }
     assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"
     ALL STOP: no host deploys and no sync runs.
-    hint: `treekeeper resume FLAGS` ends it
+    hint: `treekeeper resume FLAGS` lifts the stop
     ");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
     run(&["status", "--exit-code"], 5);
@@ -142,8 +142,8 @@ fn people_without_zookeeper_ask_the_daemon() {
     assert!(run(&["activity"], 0).contains("(by ada)"));
     let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);
     assert_snapshot!(stranger.expect(1).stderr, @"
-    error: a token is needed
-    hint: `--token-file FILE` or TREEKEEPER_TOKEN has it; `treekeeper token new` makes one
+    error: a token is required
+    hint: pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new` creates one
     ");
 }
 
@@ -158,8 +158,8 @@ fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
     let server = format!("http://{address}");
     let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
     assert_snapshot!(person.run(&["stop", "--server", &server]).expect(8).stderr, @"
-    error[TK1101]: ZooKeeper has not confirmed the order within 4 s: it may or may not be carried out
-    hint: look at the status when ZooKeeper answers again, and repeat the order if it is missing
+    error[TK1101]: ZooKeeper did not confirm the action within 4 s: it may or may not run
+    hint: check the status when ZooKeeper is reachable again, and repeat the action if necessary
     ");
 }
 

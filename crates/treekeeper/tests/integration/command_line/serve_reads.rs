@@ -146,16 +146,16 @@ fn a_question_without_an_answer_says_why() {
         "nothing",
     ];
     assert_snapshot!(found.map(refused).join("\n"), @r#"
-    znode: 400 "`path` names the znode"
-    znode?path=app: 400 "\"app\" is not a znode's path: it does not start with /"
+    znode: 400 "`path` must be a znode path"
+    znode?path=app: 400 "\"app\" is not a valid znode path: it does not start with /"
     znode?path=/nowhere: 404 "there is no znode /nowhere"
-    znode?path=/a%00b: 400 "\"/a\\u{0}b\" is not a znode's path: character U+0000 cannot be in the name of a znode"
+    znode?path=/a%00b: 400 "\"/a\\u{0}b\" is not a valid znode path: character U+0000 is not allowed in a znode name"
     tree?path=/nowhere: 404 "there is no znode /nowhere"
-    history/99: 404 "the history has no deployment 99 that can be read"
-    history/first: 400 "a deployment has a number"
+    history/99: 404 "deployment 99 is not in the history, or cannot be read"
+    history/first: 400 "expected a deployment number"
     plan?back_to=: 404 "\"\" is not a branch, tag or commit id"
     plan?back_to=none: 404 "none is not a branch, tag or commit of the repository"
-    nothing: 404 "there is nothing here"
+    nothing: 404 "not found"
     "#);
     check("serve-status", &get(&address, "/api/v1/status").1, "status");
 }

@@ -78,8 +78,8 @@ fn the_server_accepts_and_nothing_changes() {
     ");
     scene.said(&["sync"]);
     assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
-    Nothing to change: 4 znodes are as the files say.
-    There is nothing to ask the server: a sync would write nothing.
+    Nothing to change: 4 znodes are in sync.
+    Nothing to check on the server: a sync would write nothing.
     Plan for commit <second short>:
     ");
 }
@@ -105,9 +105,9 @@ fn the_first_sync_is_asked_about_too() {
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <first short>:
-    note: /a and 2 more new znodes get the ACL world:anyone:ra; everybody can read them
+    note: /a and 2 more new znodes get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     allow(&scene, "/", Permissions::ALL);
 }
@@ -124,9 +124,9 @@ fn a_denial_is_reported_with_all_others() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <second short>:
-    note: /a/d and another new znode get the ACL world:anyone:ra; everybody can read them
+    note: /a/d and another new znode get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check", "--quiet"], 1), @"
     ~ /a
@@ -136,7 +136,7 @@ fn a_denial_is_reported_with_all_others() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     let json = scene
         .treekeeper
@@ -177,7 +177,7 @@ fn own_nodes_are_asked_about() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     error[TK1122]: the server would refuse it: setting /hosts: the ACL denies it
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     scene.treekeeper.run(&["sync"]).expect(1);
 }
@@ -195,9 +195,9 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
     Plan for commit <second short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     scene.treekeeper.run(&["resume"]).expect(0);
     scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
@@ -210,9 +210,9 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
     Plan for commit <second short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (`treekeeper status` shows what they report), or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
     ");
 }
 
@@ -227,7 +227,7 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    The server would accept it: 4 transactions, 6 operations; of 1 more, which depends on an earlier transaction, only the ACLs were read.
+    The server would accept it: 4 transactions, 6 operations; for 1 more, which depends on an earlier transaction, only the ACLs were checked.
     Plan for commit <second short>:
     ");
     allow(
@@ -242,9 +242,9 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    note: /a/d and another new znode get the ACL world:anyone:crwa; everybody can read them
+    note: /a/d and another new znode get the ACL world:anyone:crwa; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies deleting in /a
-    hint: give treekeeper's identity the permission, or configure the one that has it ([auth])
+    hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     scene.treekeeper.run(&["sync"]).expect(1);
 }

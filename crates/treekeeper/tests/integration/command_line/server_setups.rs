@@ -81,7 +81,7 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
         .next()
         .unwrap()
         .to_owned();
-    assert_snapshot!(daemon.line_with("watch"), @"warning: the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches, so drift is found only at each rescan");
+    assert_snapshot!(daemon.line_with("watch"), @"warning: the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches, so drift is detected only at each rescan");
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
     scene.session.set("/a", b"{}");
     waiting::wait("a rescan to find the drift", || {
@@ -108,7 +108,7 @@ fn a_certificate_with_only_a_cn_is_explained() {
     ));
     assert_snapshot!(failure(&scene, &["sync", "-z", &zookeeper.secure_address()]), @"
     error[TK1103]: the certificate of the ZooKeeper server localhost needs a subjectAltName; a host name in the CN is not enough
-    hint: issue the certificate again, and pass `-ext SAN=dns:localhost` to keytool
+    hint: reissue the certificate, and pass `-ext SAN=dns:localhost` to keytool
     ");
 }
 
@@ -124,7 +124,7 @@ fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
     scene.configure(&format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display()));
     assert_snapshot!(failure(&scene, &["sync"]), @"
     error[TK1105]: ZooKeeper refused the credentials
-    hint: check the credentials that [auth] names
+    hint: check the credentials in [auth]
     ");
     assert!(!scene.session.exists("/hosts"));
 
@@ -155,7 +155,7 @@ fn a_server_that_requires_authentication_is_named() {
         .expect(1);
     assert_snapshot!(said.stderr, @"
     error[TK1105]: ZooKeeper requires authentication, and has closed the session
-    hint: configure credentials in [auth], of the scheme that the servers enforce
+    hint: configure credentials in [auth] for the scheme that the servers enforce
     ");
 }
 

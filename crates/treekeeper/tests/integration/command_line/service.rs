@@ -46,7 +46,7 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
     daemon.signal("-HUP");
     let lines = reported(&socket, "READY=1");
     assert!(lines.iter().any(|line| line == "RELOADING=1"), "{lines:?}");
-    daemon.line_with("The configuration was read again.");
+    daemon.line_with("Reloaded the configuration.");
     std::fs::write(&config, "[serve]\nsync = 'sometimes'\n").unwrap();
     daemon.signal("-HUP");
     daemon.line_with("sometimes");
@@ -74,7 +74,7 @@ fn a_service_manager_that_reads_nothing_holds_up_nothing() {
     // More reports than a socket holds by default, which are 10.
     for _ in 0..15 {
         daemon.signal("-HUP");
-        daemon.line_with("The configuration was read again.");
+        daemon.line_with("Reloaded the configuration.");
     }
     daemon.signal("-TERM");
     assert_eq!(daemon.finish().0, 0);

@@ -47,14 +47,14 @@ fn znodes_of_applications_are_neither_written_nor_reported() {
     }
     commit(&scene, "second", OWNED, "2");
     assert_snapshot!(scene.printed(&["plan"]), @"
-    Changes of this commit:
+    Changes in this commit:
     ~ /configs/a/config
         ~ text: 1 line changed
             - 1  1
             + 1  2
     Drift since the last sync:
     - /configs/b/other
-    = /configs/b stays: it holds an application's znodes
+    = /configs/b is kept: it contains an application's znodes
     Plan: 0 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
     scene.said(&["sync", "--repair"]);
@@ -143,7 +143,7 @@ fn ten_thousand_globs_are_taken_and_wrong_ones_are_named() {
     };
     assert!(last_lines(&globs(10_001)).contains("[ownership] has 10001 globs; the limit is 10000"));
     assert_snapshot!(last_lines("[ownership]\ncreate_only = [\"configs\"]\n"), @r#"
-    error[TK1110]: treekeeper.toml:6 in commit <wrong short>: "configs" in `create_only` of [ownership]: a glob begins with a slash, such as /roles/**
+    error[TK1110]: treekeeper.toml:6 in commit <wrong short>: "configs" in `create_only` of [ownership]: a glob must begin with a slash, such as /roles/**
     hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     "#);
 }

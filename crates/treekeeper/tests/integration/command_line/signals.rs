@@ -86,7 +86,7 @@ fn a_fetch_that_hangs_is_abandoned() {
     let output = ended(running).expect(130);
     assert_snapshot!(output.stderr, @"
     error[TK1131]: interrupted; nothing was written
-    hint: the next sync starts from the beginning
+    hint: the next sync starts over
     ");
     git.set_nonblocking(false).unwrap();
     git.set_read_timeout(Some(SOON)).unwrap();
@@ -160,7 +160,7 @@ fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
     let output = ended(running).expect(143);
     let last = output.stderr.lines().last().unwrap_or_default();
     assert_eq!(
-        last, "hint: the next sync repairs it: `treekeeper sync`",
+        last, "hint: run `treekeeper sync` to repair it",
         "{}",
         output.stderr
     );
@@ -187,13 +187,13 @@ fn a_transaction_in_flight_is_finished() {
     // On a busy machine the signal is heard after that.
     let said = scrubbed(&talk(&output));
     let said = said.replace(
-        "warning: the plan was applied, but could not be read back: interrupted\n",
+        "warning: the plan was applied, but could not be verified: interrupted\n",
         "",
     );
     assert_snapshot!(said, @"
     + /a
     Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction.
-    SIGTERM came when all was done: nothing of it is left to the next sync.
+    SIGTERM arrived after the operation had finished; nothing is left for the next sync.
     ");
 }
 
@@ -230,7 +230,7 @@ fn one_signal_that_comes_twice_counts_once() {
     assert_eq!(output.status.code(), Some(143));
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(
-        said.ends_with("hint: the next sync starts from the beginning\n"),
+        said.ends_with("hint: the next sync starts over\n"),
         "{said}"
     );
     assert_eq!(candidates(&scene), 1);

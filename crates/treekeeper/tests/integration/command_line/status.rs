@@ -22,7 +22,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  <first short>
     ");
@@ -44,7 +44,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>
     host      web-2  old  behind  error: no space\u{1b}[31m
@@ -196,7 +196,7 @@ fn status_shows_hosts_and_what_ails_them() {
 fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     let scene = Scene::new();
     assert_snapshot!(scene.printed(&["status"]), @r"
-    Never synced: there is no /hosts.
+    Never synced: /hosts does not exist.
     lock      free
     ");
     assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
@@ -220,7 +220,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "rollout": null,
       "schema": 2,
       "state": null,
-      "status": "Never synced: there is no /hosts.",
+      "status": "Never synced: /hosts does not exist.",
       "stop": null,
       "stopped": false,
       "version": "initial",
@@ -229,7 +229,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     "#);
     scene.session.create("/hosts", b"raw");
     assert_snapshot!(scene.printed(&["status"]), @r"
-    Broken: /hosts holds data that are not a JSON object.
+    Broken: /hosts holds data that is not a JSON object.
     lock      free
     ");
     scene.session.set("/hosts", br#"{"version":0}"#);

@@ -89,11 +89,11 @@ fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
     desk.session.create("/hosts/one", desk.version().as_bytes());
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     desk.wait_for(&commit);
-    let pending = (json!("pending"), json!("Deployed; hosts are on their way."));
+    let pending = (json!("pending"), json!("Deployed; hosts are converging."));
     let last = |count: usize| state(&server.wait_for(count)[count - 1]);
     assert_eq!(last(3), pending);
     desk.session.set("/hosts/one", desk.version().as_bytes());
-    assert_eq!(last(4), (json!("success"), json!("Deployed, and on all hosts.")));
+    assert_eq!(last(4), (json!("success"), json!("Deployed to all hosts.")));
     desk.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
     let (state, why) = last(5);
     assert_eq!(state, "failure");

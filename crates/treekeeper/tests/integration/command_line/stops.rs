@@ -20,28 +20,28 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
     scene.session.set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(scene.printed(&["status"]), @"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` ends it.
+    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     version   None
     deployed  <first short> by MACHINE at TIME
-    note      an earlier stop, by MACHINE since TIME: fire; the version was set since
+    note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["stop", "--reason", "flood"]), @r"
-    The cluster was stopped already.
-    hint: `treekeeper resume` ends it
+    The cluster is already stopped.
+    hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(scene.session.json("/treekeeper/state")["stop"]["reason"], "flood");
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(version(&scene), before);
@@ -64,24 +64,24 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: an operator lifts it with `treekeeper resume`
+    hint: lift the stop with `treekeeper resume`
     ");
     assert_snapshot!(scene.printed(&["status"]), @r"
-    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. `treekeeper resume` would deploy <first short> again.
+    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. `treekeeper resume` would redeploy <first short>.
     failed    <first short> on web-1, web-3
     next      roll back to 012345678901: `treekeeper rollback 012345678901 --force`
     next      push a fix and deploy it: `treekeeper sync --force`
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  012345678901  error: disk\u{1b}[31m full
     host      web-2  fine
@@ -90,11 +90,11 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&plan.stderr), @r"
     Plan for commit <next short>:
-    A sync would be refused now:
+    A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full
         host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
@@ -114,13 +114,13 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
       host x-16 without a version reports: me too
       host x-17 without a version reports: me too
       and 2 more: `treekeeper status` lists them all
-    hint: an operator lifts it with `treekeeper resume`; `treekeeper sync --force` overrides it
+    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["resume"]), @r"
     warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
-    hint: if the commit is at fault, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix and deploy it: `treekeeper sync --force`
+    hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix and deploy it: `treekeeper sync --force`
     Resumed: hosts should run <first>.
-    13 of 13 hosts may deploy it now; a sync of another commit is refused until then:
+    13 of 13 hosts can deploy it now; syncs of other commits are blocked until they have:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
       host web-2 at fine
       host web-3 without a version, reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -144,13 +144,13 @@ fn resume_says_what_comes_next() {
     scene.said(&["stop"]);
     assert_snapshot!(scene.said(&["resume"]), @r"
     Resumed: hosts should run <first>.
-    The host has it already.
+    The host already runs it.
     ");
     scene.session.create("/hosts/web-2", at(&id).as_bytes());
     scene.said(&["stop"]);
     assert_snapshot!(scene.said(&["resume"]), @r"
     Resumed: hosts should run <first>.
-    All 2 hosts have it already.
+    All 2 hosts already run it.
     ");
     scene.session.set("/hosts/web-2", at("old").as_bytes());
     let mut state = scene.session.json("/treekeeper/state");
@@ -161,9 +161,9 @@ fn resume_says_what_comes_next() {
     scene.said(&["stop"]);
     assert_snapshot!(scene.said(&["resume"]), @r"
     Resumed: hosts should run <first>.
-    1 of 2 hosts may deploy it now; a sync of another commit is refused until then:
+    1 of 2 hosts can deploy it now; syncs of other commits are blocked until they have:
       host web-2 at old
-    The cluster is pinned at <first short> by jim@web-1 since TIME: a sync of another commit is refused until `treekeeper unpin`.
+    The cluster is pinned at <first short> by jim@web-1 since TIME: syncs of other commits are blocked until `treekeeper unpin`.
     ");
 }
 
@@ -172,8 +172,8 @@ fn a_reason_before_the_first_sync_has_no_place() {
     let scene = Scene::new();
     assert_snapshot!(scene.said(&["stop", "--reason", "fire"]), @"
     ALL STOP: no host deploys and no sync runs.
-    warning: the reason is not kept: before the first sync there is no place for it
-    hint: `treekeeper resume initial` ends it
+    warning: the reason was not recorded, because the cluster has never been synced
+    hint: `treekeeper resume initial` lifts the stop
     ");
 }
 
@@ -197,15 +197,15 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed, as of 0s ago (--fetch asks git)
+    branch    is deployed (fetched 0s ago; --fetch refreshes)
     paused    syncs by daemons until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
     paused    healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free
     ");
-    assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Syncs by daemons are not paused any more.");
+    assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Syncs by daemons are no longer paused.");
     assert!(!scene.printed(&["status"]).contains("daemons"));
     assert_snapshot!(scene.refusal(&["pause", "--until", "2h"], 64), @"
-    error: what is to be held until then?
-    hint: add --sync or --heal; the hosts are held until the next sync
+    error: --until requires --sync or --heal
+    hint: add --sync or --heal; a pause of the hosts always lasts until the next sync
     ");
 }

@@ -38,18 +38,18 @@ fn a_local_path_and_a_bare_clone_of_it() {
     assert_snapshot!(scene.said(&["sync", "--url", bare.to_str().unwrap()]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     assert_snapshot!(scene.said(&["sync", "--url", "bare.git"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
     let url = format!("file://{}", bare.display());
     assert_snapshot!(scene.said(&["sync", "--url", &url]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>; the live tree was not compared (treekeeper diff, or --repair).
+    Already at <first short>. The live tree was not compared; use `treekeeper diff` or --repair.
     ");
 }
 
@@ -107,8 +107,8 @@ fn ssh_that_fails_says_what_ssh_said() {
     );
     scene.configure("[git]\nretry_pause = '1ms'\n");
     assert_snapshot!(scene.refusal(&["sync", "--url", "git@git.example.com:trees"], 1), @r"
-    error[TK1204]: couldn't fetch git@git.example.com:trees in 1 attempt: Host key verification failed; fatal: Could not read from remote repository
-    hint: as this user, connect once with ssh and check the host key before you accept it
+    error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: Host key verification failed; fatal: Could not read from remote repository
+    hint: connect once with ssh as this user, and verify the host key before you accept it
     ");
 }
 
@@ -149,8 +149,8 @@ fn a_fetch_is_tried_four_times() {
     scene.configure("[git]\nretries = 0\n");
     std::fs::remove_file(&log).unwrap();
     assert_snapshot!(scene.refusal(&["sync", "--url", &url], 1), @r"
-    error[TK1204]: couldn't fetch ssh://git@git.example.comREPOSITORY in 1 attempt: fatal: Could not read from remote repository
-    hint: see whether git itself gets there as this user: git ls-remote ssh://git@git.example.comREPOSITORY
+    error[TK1204]: cannot fetch ssh://git@git.example.comREPOSITORY after 1 attempt: fatal: Could not read from remote repository
+    hint: check that git can reach it as this user: git ls-remote ssh://git@git.example.comREPOSITORY
     ");
     assert_eq!(ssh_log(&scene.treekeeper).lines().count(), 1);
 }
@@ -273,20 +273,20 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
     };
     assert_snapshot!(said_by_ssh("ssh: connect to host git.example.com port 22: Connection refused"), @"
     warning: couldn't reach git@git.example.com:trees: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository; trying again in 1ms, attempt 2 of 2
-    error[TK1204]: couldn't fetch git@git.example.com:trees in 2 attempts: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository
-    hint: see whether git itself gets there as this user: git ls-remote git@git.example.com:trees
+    error[TK1204]: cannot fetch git@git.example.com:trees after 2 attempts: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository
+    hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
     ");
     assert_snapshot!(said_by_ssh("git@git.example.com: Permission denied (publickey)."), @"
-    error[TK1204]: couldn't fetch git@git.example.com:trees in 1 attempt: git@git.example.com: Permission denied (publickey); fatal: Could not read from remote repository
-    hint: see whether git itself gets there as this user: git ls-remote git@git.example.com:trees
+    error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: git@git.example.com: Permission denied (publickey); fatal: Could not read from remote repository
+    hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
     ");
     assert_snapshot!(scene.refusal(&["sync", "--url", "/srv/no/such.git"], 1), @"
     error[TK1204]: there is no repository at /srv/no/such.git
-    hint: check the path that --url or url in [git] names; a relative one starts at the working directory
+    hint: check the path in --url, or url in [git]; a relative path starts at the working directory
     ");
     assert_snapshot!(scene.refusal(&["sync", "--revision", "v9"], 1), @"
     error[TK1205]: v9 is not a branch, tag or commit of the repository
-    hint: list what there is: git ls-remote URL
+    hint: list the branches and tags: git ls-remote URL
     ");
 }
 
@@ -306,7 +306,7 @@ fn a_silent_remote_is_mentioned_and_given_up() {
     let (first, rest) = said.split_once('\n').unwrap();
     assert_eq!(
         first,
-        "waiting for git@git.example.com:trees, which has not answered yet, given up after 3 s"
+        "waiting for git@git.example.com:trees to respond; timeout 3 s"
     );
     assert!(
         rest.starts_with("error[TK1204]: git ls-remote was stopped"),
@@ -332,7 +332,7 @@ fn a_shallow_clone_is_called_that() {
     scene.repository.git(&clone);
     assert_snapshot!(scene.refusal(&["sync", "--url", shallow.to_str().unwrap()], 1), @"
     error[TK1204]: HOME/shallow is a shallow clone, which lacks the history of its commits
-    hint: fetch its history: git -C HOME/shallow fetch --unshallow; actions/checkout does with fetch-depth: 0, GitLab with GIT_DEPTH: 0
+    hint: fetch its history with git -C HOME/shallow fetch --unshallow; in CI, set fetch-depth: 0 (actions/checkout) or GIT_DEPTH: 0 (GitLab)
     ");
 }
 
@@ -356,7 +356,7 @@ fn a_server_that_hangs_is_passed_over() {
 fn connection_strings_that_reach_no_server_are_refused_at_once() {
     let scene = Scene::new();
     let said = |connect: &str| scene.refusal(&["status", "-z", connect], 1);
-    assert_snapshot!(said("zk1/app,zk2/app"), @r#"error[TK1110]: the connection string "zk1/app,zk2/app" has servers after a chroot: it is written once, at the end, as in zk1,zk2/chroot"#);
-    assert_snapshot!(said("127.0.0.1:99999"), @r#"error[TK1110]: the connection string "127.0.0.1:99999" has "127.0.0.1:99999": a port is a number from 1 to 65535"#);
+    assert_snapshot!(said("zk1/app,zk2/app"), @r#"error[TK1110]: the connection string "zk1/app,zk2/app" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot"#);
+    assert_snapshot!(said("127.0.0.1:99999"), @r#"error[TK1110]: the connection string "127.0.0.1:99999" has "127.0.0.1:99999": a port must be a number from 1 to 65535"#);
     assert_snapshot!(said("::1:2181"), @r#"error[TK1110]: the connection string "::1:2181" has "::1:2181": write an IPv6 address in brackets, as in [::1]:2181"#);
 }

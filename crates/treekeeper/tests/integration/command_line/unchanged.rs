@@ -57,7 +57,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     deployed  <first short> by MACHINE at TIME
     seen      <readme short>, which has the same tree
     drift     none
-    branch    1 commit ahead, with the same tree, as of 0s ago (--fetch asks git)
+    branch    1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web  older  behind
     ");
@@ -70,7 +70,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     );
     let plan = scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(0));
     assert_snapshot!(plan, @r#"
-    Nothing to change: 1 znode is as the files say.
+    Nothing to change: 1 znode is in sync.
     Plan for commit <readme short>:
     The tree of <readme short> is that of <first short>, which is deployed: the version stays there (bump = "tree").
     "#);

@@ -46,14 +46,14 @@ fn validate_reads_files_and_directories() {
     treekeeper.file("trees/c.zk", "/a\n  what is this\n");
     let output = treekeeper.run(&["validate", "trees"]).expect(1);
     assert_snapshot!(output.stderr, @"
-    error[TK0101]: this is neither a node nor a property nor a link
+    error[TK0101]: expected a znode, a property or a link
      --> trees/c.zk:2:3
       |
     2 |   what is this
       |   ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error[TK0302]: the top-level node /a is defined by two .zk files
+    error[TK0302]: the top-level znode /a is defined in two .zk files
      --> trees/c.zk:1:1
       |
     1 | /a
@@ -62,7 +62,7 @@ fn validate_reads_files_and_directories() {
       |
     1 | /a
       | -- first defined here
-      = help: join the two definitions, or rename this file to .zkx to lay it over the other
+      = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
     error: the tree files have 2 errors
     ");
@@ -81,15 +81,15 @@ fn validate_reads_files_and_directories() {
           "file": "trees/c.zk",
           "help": "write `/name`, `name = value`, `name -> /target` or `name => /target property`",
           "line": 2,
-          "message": "this is neither a node nor a property nor a link"
+          "message": "expected a znode, a property or a link"
         },
         {
           "code": "TK0302",
           "column": 1,
           "file": "trees/c.zk",
-          "help": "join the two definitions, or rename this file to .zkx to lay it over the other",
+          "help": "merge the two definitions, or rename this file to .zkx to make it an overlay",
           "line": 1,
-          "message": "the top-level node /a is defined by two .zk files"
+          "message": "the top-level znode /a is defined in two .zk files"
         }
       ],
       "files": 3,
@@ -104,7 +104,7 @@ fn validate_reads_files_and_directories() {
     assert_eq!(output.stderr, "");
     assert_snapshot!(treekeeper.run(&["validate", "absent.zk"]).expect(1).stderr, @"error[TK1209]: couldn't stat absent.zk: No such file or directory (os error 2)");
     let said = treekeeper.run(&["validate"]).expect(1).stderr;
-    assert!(said.contains("there is no tree file in ."), "{said}");
+    assert!(said.contains("no tree files in ."), "{said}");
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn hostile_names_are_escaped_in_every_format() {
     let output = treekeeper.run(&["validate", "--format", "sarif", name]).expect(1);
     let log = sarif(&output);
     let result = &log["runs"][0]["results"][0];
-    assert_snapshot!(result["message"]["text"].as_str().unwrap(), @r"the property x\u{9b}\u{202e}y is there already; help: keep one of the two lines");
+    assert_snapshot!(result["message"]["text"].as_str().unwrap(), @r"the property x\u{9b}\u{202e}y is already defined; help: keep one of the two lines");
     assert_snapshot!(result["locations"][0]["physicalLocation"], @r#"{"artifactLocation":{"uri":"%E2%80%AE%1B%5B31m%20a.zk","uriBaseId":"%SRCROOT%"},"region":{"endColumn":7,"startColumn":3,"startLine":3}}"#);
 }
 
@@ -147,9 +147,9 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
           "code": "TK0203",
           "column": 14,
           "file": "one/a.zk",
-          "help": "only values and operators are evaluated, never calls",
+          "help": "use only literal values and operators",
           "line": 2,
-          "message": "a call is not evaluated"
+          "message": "function calls are not supported"
         },
         {
           "code": "TK0202",
@@ -157,7 +157,7 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
           "file": "one/a.zk",
           "help": null,
           "line": 3,
-          "message": "the value of token cannot be read; what is wrong with it may be secret"
+          "message": "the value of token is invalid; details are hidden because it may be a secret"
         }
       ],
       "files": 1,
@@ -179,7 +179,7 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
     let said = treekeeper
         .run(&["validate", "--format", "sarif", "--json", "one"])
         .expect(64);
-    assert_snapshot!(said.stderr, @"error: --json is --format json: give one of the two");
+    assert_snapshot!(said.stderr, @"error: --json and --format cannot be combined");
     let text = treekeeper.run(&["validate", "--format", "text", "one"]).expect(1);
     assert_eq!(text.stderr, treekeeper.run(&["validate", "one"]).expect(1).stderr);
 }
@@ -259,7 +259,7 @@ fn the_settings_beside_the_files_are_read_as_a_sync_reads_them() {
 fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
     let said = |text: &str| with_settings(text).run(&["validate", "trees"]).expect(1).stderr;
     assert_snapshot!(said("[delete]\nprotect = ['/a', 'roles/**']\n"), @r#"
-    error[TK1110]: "roles/**" in `protect`: a glob begins with a slash, such as /roles/**
+    error[TK1110]: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**
      --> trees/treekeeper.toml:2:18
       |
     2 | protect = ['/a', 'roles/**']

@@ -122,7 +122,7 @@ fn rules_judge_the_result_of_the_layers() {
       --> base/keys.yaml:2:1
        |
      2 | list: '[1'
-       | ^^^^ in line 1 of this value
+       | ^^^^ on line 1 of this value
       ::: base/treekeeper.toml:17:9
        |
     17 | paths = ['/app/keys/*']
@@ -171,7 +171,7 @@ fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
     std::fs::write(&outside, "{}").unwrap();
     commit("outside", r#"{"$ref": "../../outside.json"}"#);
     assert_snapshot!(scene.refusal(&["plan"], 1), @r#"
-    error[TK1382]: the target of $ref is outside of the repository
+    error[TK1382]: the target of $ref is outside the repository
      --> schemas/app.json:1:3
       |
     1 | {"$ref": "../../outside.json"}
@@ -212,7 +212,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     let scene = Scene::new();
     scene.commit("no glob", &[("treekeeper.toml", &settings)]);
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
-    error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob begins with a slash, such as /roles/**
+    error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
     hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
@@ -232,14 +232,14 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
       |
     1 | <config><unclosed
       |                  ^
-      = help: a [[validate]] rule in treekeeper.toml makes this an error, or names another format
+      = help: add a [[validate]] rule to the repository file to make this an error, or to set another format
 
     warning[TK0581]: this [[validate]] rule matches no znode
      --> ./treekeeper.toml:6:9
       |
     6 | paths = ['/solr/*.xml']
       |         ^^^^^^^^^^^^^^^
-      = help: `paths` are paths of znodes, not of files; * stays within one name, ** spans several
+      = help: `paths` are znode paths, not file paths; * matches within one name, and ** matches several levels
     ");
     assert!(
         scene

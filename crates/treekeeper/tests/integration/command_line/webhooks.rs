@@ -127,7 +127,7 @@ fn a_push_to_another_branch_makes_no_look() {
     });
     let token = [format!("X-Gitlab-Token: {SECRET}")];
     let other = GITLAB.replace("refs/heads/main", "refs/heads/next");
-    let answer = (202, "another branch is followed here\n".to_owned());
+    let answer = (202, "ignored: another branch\n".to_owned());
     assert_eq!(deliver(&address, &token, &other), answer);
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     assert_eq!(deliver(&address, &token, GITLAB).0, 202);
@@ -179,7 +179,7 @@ fn the_first_refusal_of_each_cause_is_logged() {
         causes,
         [
             "its signature does not match the secret of [webhook]",
-            "it has no signature; set the secret of [webhook] in the forge"
+            "it has no signature; configure the secret from [webhook] in the forge"
         ]
     );
 }

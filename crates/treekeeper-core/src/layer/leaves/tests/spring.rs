@@ -53,7 +53,7 @@ fn a_later_list_replaces_the_earlier_list_in_layers_and_documents() {
     assert_snapshot!([over("a[1]=5\na[0]=4"), over("a[]=4, 5\\,6,"), over("a[1]=5")].join("\n"), @r#"
     a[1] = "5", a[0] = "4"
     a[0] = "4", a[1] = "5,6"
-    TK1308 1:1 this sets only a part of the list a
+    TK1308 1:1 this sets only part of the list a
     "#);
 }
 
@@ -90,7 +90,7 @@ fn documents_merge_in_order_and_need_the_mounts_profiles() {
     let cloud = "a=1\n#---\nspring.config.activate.on-cloud-platform=kubernetes\na=2\n";
     assert_snapshot!(properties(cloud), @"TK1308 3:1 the document applies only on a cloud platform, which a sync cannot detect");
     assert_eq!(properties(&format!("{cloud}spring.profiles=dev\n")), "a = \"1\"");
-    assert_snapshot!(properties("spring.profiles=dev\na=1\n"), @"TK1307 1:1 no key of the file applies to the mount's profiles");
+    assert_snapshot!(properties("spring.profiles=dev\na=1\n"), @"TK1307 1:1 no key in the file applies to the mount's profiles");
 }
 
 #[test]
@@ -177,12 +177,12 @@ fn aliases_without_a_bound_or_a_single_meaning_are_refused() {
     ].join("\n"), @"
     TK1371 7:10 the aliases up to here expand to more than 200000 keys and values or 16 MiB
     TK1371 4:10 the aliases up to here expand to more than 200000 keys and values or 16 MiB
-    TK1307 1:5 it is nested more than 256 times
-    TK0404 1:608 the path of this key has 1203 bytes, at most 1024 are allowed
+    TK1307 1:5 it is nested more than 256 levels deep
+    TK0404 1:608 the path of this key has 1203 bytes; the limit is 1024
     TK1371 1:11 the alias refers to a value that contains it
     TK1307 3:4 the alias refers to an anchor of an earlier document
-    TK1307 1:5 the merge key << takes a map or a list of maps
-    TK1308 1:17 the key << is there already
+    TK1307 1:5 the merge key << requires a map or a list of maps
+    TK1308 1:17 duplicate key <<
     ");
 }
 

@@ -10,52 +10,52 @@ use smart_default::SmartDefault;
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AgentKeys {
-    /// The name of the host's node below /hosts.
+    /// The name of the host's znode below /hosts.
     ///
-    /// Not set: the machine's name.
+    /// Not set: the machine's host name.
     #[schemars(example = &"web-1")]
     pub host: Option<String>,
-    /// What the host is for.
+    /// The host's role.
     #[schemars(example = &"web")]
     pub role: Option<String>,
-    /// Where the agent keeps the deployed version and its status.
+    /// The directory where the agent stores the deployed version and its status.
     #[default = "/var/lib/treekeeper/agent"]
     pub run_directory: PathBuf,
-    /// The program that deploys a version, and its arguments: ["/usr/local/bin/deploy"]. It gets the version in
-    /// TREEKEEPER_VERSION, and as JSON on standard input.
+    /// The program that deploys a version, with its arguments: ["/usr/local/bin/deploy"]. It receives the version
+    /// in TREEKEEPER_VERSION, and as JSON on standard input.
     pub deploy: Vec<String>,
-    /// What runs after it, also after a failure.
+    /// A command that runs after each deploy, even a failed one.
     pub after: Vec<String>,
-    /// How long each of the two may take.
+    /// The timeout for each command.
     #[default = "600s"]
     pub timeout: String,
     /// Hosts with the same lock deploy one at a time.
     ///
-    /// Not set: hosts don't wait for each other.
+    /// Not set: hosts do not wait for each other.
     #[schemars(example = &"/shop")]
     pub lock: Option<String>,
-    /// How often a failed deploy is tried again.
+    /// The number of retries after a failed deploy.
     pub retries: u32,
-    /// The pause before the first retry, doubled before each further one.
+    /// The delay before the first retry, which doubles for each further one.
     #[default = "10s"]
     pub retry_pause: String,
-    /// What a failed deploy does: "stop" raises ALL STOP, "report" only reports it.
+    /// The response to a failed deploy: "stop" raises ALL STOP, and "report" only reports it.
     #[default(OnFailure::Stop)]
     pub on_failure: OnFailure,
-    /// How many hosts may deploy at once: a number, or a share such as "25%".
+    /// How many hosts may deploy at once: a number, or a percentage such as "25%".
     ///
     /// Not set: all hosts at once.
     #[schemars(example = &"25%")]
     pub max_parallel: Option<CountKey>,
-    /// The session timeout to request from the servers: how long a dead host counts as alive.
+    /// The ZooKeeper session timeout, which is how long a dead host still appears to be online.
     #[default = "10s"]
     pub session_timeout: String,
-    /// Where the agent answers Prometheus.
+    /// The address that serves Prometheus metrics.
     ///
     /// Not set: no port is opened.
     #[schemars(example = &"127.0.0.1:9110")]
     pub metrics: Option<String>,
-    /// Files that are made of the tree, each with `path` and `from`: docs/agent.md.
+    /// Files to render from the tree, each with `path` and `from`; see docs/agent.md.
     pub file: Vec<FileKeys>,
 }
 
@@ -73,18 +73,18 @@ pub enum CountKey {
 pub struct FileKeys {
     /// The file to write.
     pub path: PathBuf,
-    /// The znode that it is made of.
+    /// The znode to render.
     pub from: String,
     pub format: Option<FormatKey>,
     /// The template, for the format `template`.
     pub template: Option<PathBuf>,
-    /// What accepts or refuses a new file before it takes its place: `{path}` is where it is.
+    /// A command that validates the new file before it replaces the old one; `{path}` stands for the new file.
     #[serde(default)]
     pub check: Vec<String>,
-    /// What runs after the file has changed.
+    /// A command that runs after the file has changed.
     #[serde(default)]
     pub reload: Vec<String>,
-    /// Permissions in octal, such as `0640`; by default a file keeps those that it has.
+    /// Permissions in octal, such as `0640`; by default, a file keeps its permissions.
     pub mode: Option<String>,
 }
 

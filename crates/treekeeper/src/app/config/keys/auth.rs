@@ -10,7 +10,7 @@ use smart_default::SmartDefault;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct SecretKeys {
-    /// Parts of property names whose values are not printed, beside the built-in ones such as password: ["pin"].
+    /// Additional substrings that mark a property name as secret, besides built-in ones such as password: ["pin"].
     pub names: Vec<String>,
 }
 
@@ -19,21 +19,21 @@ pub struct SecretKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AuthKeys {
-    /// Where user:password of the digest scheme is.
+    /// The file or environment variable with user:password for the digest scheme.
     ///
     /// Not set: no credentials.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/digest".into()))]
     pub digest: Option<SecretPlace>,
-    /// Where user:password of SASL DIGEST-MD5 is.
+    /// The file or environment variable with user:password for SASL DIGEST-MD5.
     ///
     /// Not set: no credentials.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/sasl".into()))]
     pub sasl: Option<SecretPlace>,
     /// Allows sending credentials to other machines without TLS.
     pub allow_plaintext: bool,
-    /// The ACL of new znodes: "inherit" is that of their parent, "open" gives everybody every right, "creator" only
-    /// treekeeper, and a list such as ["world:anyone:r", "auth::cdrwa"] is what it says. Those of existing znodes are
-    /// never changed.
+    /// The ACL of new znodes: "inherit" copies the parent's, "open" gives anyone all permissions, "creator" gives
+    /// them only to treekeeper, and a list such as ["world:anyone:r", "auth::cdrwa"] is used as written. The ACLs
+    /// of existing znodes are never changed.
     #[default(AclKey::Word(AclWord::Inherit))]
     pub acl: AclKey,
     pub tls: Option<TlsKeys>,
@@ -43,9 +43,9 @@ pub struct AuthKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsKeys {
-    /// The authorities that signed the servers' certificates.
+    /// The CA file for the servers' certificates.
     ///
-    /// Not set: no TLS, or the system's authorities.
+    /// Not set: no TLS, or the system's certificate authorities.
     #[schemars(example = &"/etc/treekeeper/ca.pem")]
     pub ca: Option<PathBuf>,
     /// The client's certificate chain.
@@ -84,7 +84,7 @@ pub enum AclKey {
 pub enum AclWord {
     /// The ACL of the parent.
     Inherit,
-    /// Everyone may do everything, as with the original.
+    /// Anyone has all permissions.
     Open,
     /// Only treekeeper's own identity.
     Creator,

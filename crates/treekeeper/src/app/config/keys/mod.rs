@@ -33,34 +33,34 @@ pub use sync::*;
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The servers, and a chroot if there is one: "zk1:2181,zk2:2181/prod".
+    /// The servers, with an optional chroot: "zk1:2181,zk2:2181/prod".
     #[default(SessionOptions::default().connect)]
     pub zookeeper: String,
-    /// How .zkx files overlay .zk files: "merge" keeps the properties that an overlay doesn't name, "replace" replaces
-    /// entire znodes, as zc.zkdeployment does.
+    /// How .zkx files overlay .zk files: "merge" keeps the properties that an overlay does not set, and "replace"
+    /// replaces whole znodes.
     pub overlay: Overlay,
-    /// Which other syncers the lock excludes: "zktools" (zc.zkdeployment up to 0.14), "kazoo" (from 0.14.1) or "both".
+    /// The lock style: "zktools", "kazoo" or "both". It only matters alongside a legacy syncer; see
+    /// docs/migration.md.
     pub lock: LockStyle,
     /// How long a sync waits for the lock.
     #[default = "0s"]
     pub lock_wait: String,
-    /// Which commits move the hosts: "commit" is each, "tree" only those that change the tree, so that no host deploys
-    /// when a README is edited.
+    /// Which commits change the cluster version: "commit" means every commit, and "tree" only those that change the
+    /// tree, so that editing a README triggers no deploy.
     pub bump: Bump,
-    /// Makes every sync compare the tree, also when the newest commit is deployed already.
+    /// Makes every sync compare the tree, even if the newest commit is already deployed.
     pub repair: bool,
-    /// What a sync does with drift: "overwrite" reverts it, "keep" writes only what the commit changed, and "refuse"
-    /// stops instead of overwriting it.
+    /// How a sync handles drift: "overwrite" reverts it, "keep" writes only the commit's changes, and "refuse"
+    /// blocks a sync that would overwrite it.
     ///
-    /// Not set: "overwrite", and "keep" for a daemon that reports drift.
+    /// Not set: "overwrite", or "keep" for a daemon that reports drift.
     #[schemars(example = &"keep")]
     pub on_drift: Option<OnDrift>,
-    /// Directories and files of the repository that are znodes as they are, beside those that its own treekeeper.toml
-    /// mounts.
+    /// Mounts in addition to those in the repository file.
     pub mount: Vec<Mount>,
-    /// Commands that run after syncs, each with `run` and the `paths` whose changes it is for.
+    /// Commands that run after a sync, each with `run` and the `paths` whose changes trigger it.
     pub after_sync: Vec<HookKeys>,
-    /// Commands that get the plan as JSON before the first write and may refuse it, each with `run` and optional
+    /// Commands that receive the plan as JSON before the first write and can block it, each with `run` and optional
     /// `paths`.
     pub before_sync: Vec<HookKeys>,
     /// The cluster's name in notifications, statuses and metrics.
@@ -68,7 +68,8 @@ pub struct Config {
     /// Not set: the connection string.
     #[schemars(example = &"production")]
     pub cluster: Option<String>,
-    /// Who is notified of deployments, refusals, drift and failures: each has a `command`, a `url` or `slack`.
+    /// Recipients of notifications about deployments, blockers, drift and failures, each with a `command`, a `url`
+    /// or `slack`.
     pub notify: Vec<NotifyKeys>,
     pub git: GitKeys,
     pub hosts: HostsKeys,

@@ -15,38 +15,38 @@ use crate::app::duration::seconds;
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServeKeys {
-    /// Where the daemon answers HTTP; port 0 takes a free one.
+    /// The address to listen on; port 0 picks a free one.
     #[default = "127.0.0.1:7070"]
     pub listen: String,
-    /// How often git is asked for a new commit; a webhook makes a push live at once.
+    /// How often to fetch from git; a webhook triggers a fetch immediately.
     #[default(seconds(Schedule::default().poll))]
     pub poll: String,
     /// How often the tree is compared with the deployed commit.
     #[default(seconds(Schedule::default().rescan))]
     pub rescan: String,
-    /// How long git may be silent before nothing is healed any more.
+    /// Self-healing is suspended when git has been unreachable for this long.
     #[default(seconds(Schedule::default().stale_max))]
     pub stale_max: String,
-    /// The session timeout to request from the servers: a replica that dies is replaced after it.
+    /// The ZooKeeper session timeout, which is also the failover time between replicas.
     #[default = "10s"]
     pub session_timeout: String,
-    /// "auto" deploys each new commit, "manual" plans it and waits for a sync.
+    /// "auto" deploys each new commit, and "manual" plans it and waits for a sync action.
     pub sync: Syncing,
-    /// What is done about changes that others make: "off", "report", or "heal", which reverts them.
+    /// How to handle drift: "off", "report", or "heal", which reverts it.
     pub drift: Drift,
-    /// The file that says whose requests are answered; `treekeeper token new` makes its lines.
+    /// The file of access tokens; `treekeeper token new` creates its lines.
     ///
-    /// Not set: this machine may read, and nobody may do more.
+    /// Not set: the dashboard and API are read-only and local.
     #[schemars(example = &"/etc/treekeeper/tokens")]
     pub tokens: Option<PathBuf>,
-    /// Names by which browsers and programs reach the daemon, beside its address: ["treekeeper.example.com"].
+    /// Host names to accept in requests, in addition to the listen address: ["treekeeper.example.com"].
     pub hosts: Vec<String>,
-    /// Allows an address that other machines can reach without TLS: behind a proxy that has it.
+    /// Allows plain HTTP on a non-loopback address, when a proxy terminates TLS.
     pub allow_plaintext: bool,
-    /// The path below which a reverse proxy shows the dashboard; without it, the header X-Forwarded-Prefix counts.
+    /// The path prefix of the dashboard behind a reverse proxy; without it, the X-Forwarded-Prefix header is used.
     #[schemars(example = &"/treekeeper")]
     pub base_path: Option<String>,
-    /// Who may read /metrics: "token" is whoever has one, "open" everybody.
+    /// Who can read /metrics: "token" requires a token, and "open" allows anyone.
     #[default(MetricsKey::Token)]
     pub metrics: MetricsKey,
     pub tls: ServeTlsKeys,
@@ -56,12 +56,12 @@ pub struct ServeKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServeTlsKeys {
-    /// The daemon's certificate, and those that it is signed by.
+    /// The daemon's certificate chain.
     ///
     /// Not set: plain HTTP.
     #[schemars(example = &"/etc/treekeeper/serve.pem")]
     pub certificate: Option<PathBuf>,
-    /// Its private key.
+    /// The certificate's private key.
     ///
     /// Not set: plain HTTP.
     #[schemars(example = &"/etc/treekeeper/serve.key")]
@@ -72,9 +72,9 @@ pub struct ServeTlsKeys {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MetricsKey {
-    /// Whoever has a token.
+    /// Requires a token.
     Token,
-    /// Everybody.
+    /// Allows anyone.
     Open,
 }
 
@@ -82,12 +82,12 @@ pub enum MetricsKey {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct WebhookKeys {
-    /// Where the secret is that the git server signs its webhooks with; at least 16 bytes.
+    /// The file or environment variable with the webhook secret, of at least 16 bytes.
     ///
-    /// Not set: no webhook is accepted.
+    /// Not set: all webhooks are rejected.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/webhook".into()))]
     pub secret: Option<SecretPlace>,
-    /// Where the secret before it is, while it is being replaced.
+    /// The previous secret, which is still accepted while you rotate it.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/webhook.old".into()))]
     pub previous: Option<SecretPlace>,
 }
@@ -96,17 +96,17 @@ pub struct WebhookKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NotifyKeys {
-    /// Its name in logs and metrics.
+    /// The recipient's name in logs and metrics.
     pub name: Option<String>,
-    /// A program and its arguments: it reads JSON on standard input.
+    /// A program with its arguments, which receives JSON on standard input.
     pub command: Vec<String>,
-    /// Where JSON is posted to.
+    /// A URL that receives JSON in a POST request.
     pub url: Option<String>,
-    /// What requests to `url` are signed with.
+    /// The secret that signs requests to `url`.
     pub secret: Option<SecretPlace>,
-    /// Where the address of a webhook of Slack, or of a program that takes the same, is stored.
+    /// The file or environment variable with the URL of a Slack-compatible incoming webhook.
     pub slack: Option<SecretPlace>,
-    /// What it is notified of; everything by default.
+    /// The events to send; all by default.
     pub events: Option<Vec<Event>>,
 }
 
@@ -114,29 +114,29 @@ pub struct NotifyKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct CommitStatusKeys {
-    /// The kind of the code host: "github", "gitlab", "gitea", "forgejo" or "bitbucket".
+    /// The code host: "github", "gitlab", "gitea", "forgejo" or "bitbucket".
     ///
-    /// Not set: no statuses.
+    /// Not set: no commit statuses.
     #[schemars(example = &"github")]
     pub forge: Option<ForgeKey>,
-    /// Where its API is.
+    /// The URL of its API.
     ///
-    /// Not set: the forge's own address.
+    /// Not set: the forge's public address.
     #[schemars(example = &"https://git.example.com")]
     pub url: Option<String>,
-    /// Where the token for it is.
+    /// The file or environment variable with the API token.
     ///
-    /// Not set: statuses need it.
+    /// Not set: required for commit statuses.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/forge".into()))]
     pub token: Option<SecretPlace>,
-    /// The repository's name there.
+    /// The repository, as owner/name.
     ///
-    /// Not set: the one that git.url names.
+    /// Not set: taken from git.url.
     #[schemars(example = &"ops/trees")]
     pub repository: Option<String>,
-    /// When a commit is a success: once the hosts run it, or once the tree has it.
+    /// When a commit is marked successful: after the hosts converge, or as soon as the tree is synced.
     pub success: Until,
-    /// Where a click on the status leads.
+    /// The URL that the status links to.
     #[schemars(example = &"https://treekeeper.example.com")]
     pub link: Option<String>,
 }

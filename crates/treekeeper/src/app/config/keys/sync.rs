@@ -18,7 +18,7 @@ use crate::zk::SessionOptions;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct RootKeys {
-    /// Those that tree files may define although a running system writes there, such as ["/collections"].
+    /// Runtime-state znodes that tree files may define anyway, such as ["/collections"].
     pub allow: Vec<String>,
 }
 
@@ -26,27 +26,27 @@ pub struct RootKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HostsKeys {
-    /// The top-level znode whose `version` hosts follow. The cluster remembers it.
+    /// The top-level znode whose `version` the hosts follow. It is recorded in the cluster.
     ///
-    /// Not set: the znode that the cluster names, else /hosts.
+    /// Not set: the recorded znode, or else /hosts.
     #[schemars(example = &"/hosts")]
     pub path: Option<String>,
-    /// Which hosts a sync waits for: "live" are those that are there, "seen" those that ever were, "listed" those of
-    /// `list`.
+    /// Which hosts a sync waits for: "live" means those online, "seen" all that have ever registered, and "listed"
+    /// those in `list`.
     #[default(GateKey::Live)]
     pub gate: GateKey,
     /// How long a sync waits for a missing host.
     ///
-    /// Not set: until it is back, drained or removed.
+    /// Not set: until it returns, or is drained or removed.
     #[schemars(example = &"24h")]
     pub missing_after: Option<String>,
-    /// The fewest hosts that must be there.
+    /// The minimum number of hosts that must be online.
     pub min: usize,
     /// The hosts, for gate = "listed".
     pub list: Vec<String>,
     /// Hosts, or roles, that deploy a version first.
     pub canary: Vec<String>,
-    /// How long they must run it before the others deploy it.
+    /// How long the canaries must run a version before the other hosts deploy it.
     #[default = "0s"]
     pub soak: String,
 }
@@ -55,11 +55,11 @@ pub struct HostsKeys {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum GateKey {
-    /// Those that are there.
+    /// The hosts that are online.
     Live,
-    /// Those that were ever there.
+    /// All hosts that have ever registered.
     Seen,
-    /// Those in the list.
+    /// The hosts in the list.
     Listed,
 }
 
@@ -67,18 +67,18 @@ pub enum GateKey {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct GitKeys {
-    /// The repository: ssh, https or a local path, such as "git@git.example.com:ops/trees.git".
+    /// The repository: an ssh or https URL, or a local path, such as "git@git.example.com:ops/trees.git".
     ///
-    /// Not set: commands that read the repository need it.
+    /// Not set: required by commands that read the repository.
     #[schemars(example = &"git@git.example.com:ops/trees.git")]
     pub url: Option<String>,
-    /// The branch that is deployed.
+    /// The branch to deploy.
     ///
-    /// Not set: the branch that the remote's HEAD names.
+    /// Not set: the remote's default branch.
     #[schemars(example = &"main")]
     pub branch: Option<String>,
-    /// The directory of the tree files in the repository; only files directly in it are read. Of a list, each is a
-    /// layer over those before it.
+    /// The directory of the tree files in the repository, which is not searched recursively. A list of directories
+    /// is layered in order.
     #[default(PathKey::One(".".to_owned()))]
     pub path: PathKey,
     /// The directory of the bare mirror.
@@ -86,16 +86,16 @@ pub struct GitKeys {
     /// Not set: in the user's state directory, one for each repository.
     #[schemars(example = &"/var/lib/treekeeper/mirror")]
     pub mirror: Option<PathBuf>,
-    /// "fast-forward" refuses a commit that does not descend from the deployed one, "any" accepts it.
+    /// "fast-forward" blocks a commit that does not descend from the deployed one, and "any" accepts it.
     #[default(HistoryKey::FastForward)]
     pub history: HistoryKey,
-    /// How often a failed fetch is repeated.
+    /// The number of retries after a failed fetch.
     #[default(git::RETRIES)]
     pub retries: u32,
-    /// The pause before each retry.
+    /// The delay before each retry.
     #[default(seconds(git::RETRY_PAUSE))]
     pub retry_pause: String,
-    /// Variables that git gets beside the usual ones, such as ["GIT_TRACE"]; -v lists what it doesn't get.
+    /// Additional environment variables to pass to git, such as ["GIT_TRACE"]; -v lists those that are withheld.
     pub environment: Vec<String>,
 }
 
@@ -131,55 +131,55 @@ pub enum HistoryKey {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitKeys {
-    /// Of one tree file.
+    /// The maximum size of a tree file.
     #[default(ParseLimits::default().file_bytes)]
     pub file_bytes: usize,
-    /// Of all tree files of a commit, and of what git may store.
+    /// The maximum total size of a commit's tree files, and of the files that git writes.
     #[default(ReadLimits::default().total_bytes_max)]
     pub repository_bytes: u64,
-    /// Of one line.
+    /// The maximum length of a line.
     #[default(ParseLimits::default().line_bytes)]
     pub line_bytes: usize,
-    /// Of one tree.
+    /// The maximum number of znodes in a tree.
     #[default(ParseLimits::default().znodes)]
     pub znodes: usize,
-    /// Levels of a tree.
+    /// The maximum depth of a tree.
     #[default(ParseLimits::default().depth)]
     pub depth: usize,
-    /// Of one path.
+    /// The maximum length of a path.
     #[default(ParseLimits::default().path_bytes)]
     pub path_bytes: usize,
-    /// Of one znode's data; the default fits a server with the default jute.maxbuffer.
+    /// The maximum size of a znode's data; the default fits a server with the default jute.maxbuffer.
     #[default(ParseLimits::default().node_data_bytes)]
     pub node_data_bytes: usize,
-    /// Of the names of one znode's children.
+    /// The maximum total length of the names of a znode's children.
     #[default(ParseLimits::default().child_names_bytes)]
     pub child_names_bytes: usize,
-    /// Of one transaction; a larger plan is applied in batches.
+    /// The maximum size of a transaction; a larger plan is applied in batches.
     #[default(BatchLimits::default().transaction_bytes_max)]
     pub transaction_bytes: usize,
-    /// Of one transaction.
+    /// The maximum number of operations in a transaction.
     #[default(BatchLimits::default().transaction_operations_max)]
     pub transaction_operations: usize,
-    /// Of one batch.
+    /// The maximum size of a batch.
     #[default(BatchLimits::default().batch_bytes_max)]
     pub batch_bytes: usize,
     /// How many errors are shown for each file.
     #[default(ParseLimits::default().diagnostics)]
     pub diagnostics: usize,
-    /// How long to try to connect.
+    /// The timeout for connecting to ZooKeeper.
     #[default(seconds(SessionOptions::default().connect_timeout))]
     pub connect_timeout: String,
-    /// Of one request to ZooKeeper.
+    /// The timeout for a ZooKeeper request.
     #[default(seconds(SessionOptions::default().request_timeout))]
     pub request_timeout: String,
     /// The session timeout to request from the servers.
     #[default(seconds(SessionOptions::default().session_timeout))]
     pub session_timeout: String,
-    /// Of one git command.
+    /// The timeout for a git command.
     #[default(seconds(ProcessLimits::default().wall_max.unwrap_or_default()))]
     pub git_timeout: String,
-    /// The memory that one git command or credential helper may write to; 0 is no limit.
+    /// The memory limit for a git command or credential helper; 0 means no limit.
     #[default(ProcessLimits::default().memory_bytes_max.unwrap_or_default())]
     pub git_memory_bytes: u64,
 }
@@ -191,17 +191,16 @@ pub struct DeleteKeys {
     /// How many znodes one plan may delete.
     #[default(DeleteBudget::default().znodes_max)]
     pub znodes_max: usize,
-    /// How much of one top-level znode a plan may delete, in percent, where that is more than 20 znodes; the same holds
-    /// for properties.
+    /// The percentage of a top-level znode that a plan may delete, if that is more than 20 znodes; the same limit
+    /// applies to properties.
     #[default(DeleteBudget::default().percent_max)]
     pub percent_max: usize,
-    /// Top-level znodes, such as ["/kafka"], that may lose at their first sync what no file names.
+    /// Top-level znodes, such as ["/kafka"], whose first sync may delete descendants that no file defines.
     pub take_over: Vec<String>,
-    /// Globs of znodes that are never deleted, such as ["/roles/**"]: * is within one name, ** is any number of names,
-    /// also none. A repository can protect its own in its treekeeper.toml, and the list of the deployed commit holds
-    /// too.
+    /// Globs of znodes that are never deleted, such as ["/roles/**"]: * matches within one name, and ** matches
+    /// zero or more levels. The lists in the repository file of the new and the deployed commit apply too.
     pub protect: Vec<String>,
-    /// Makes every sync delete the top-level znodes that an earlier commit defined and no file does now.
+    /// Makes every sync delete the top-level znodes that an earlier commit defined and the current one does not.
     pub prune_roots: bool,
 }
 
@@ -209,9 +208,9 @@ pub struct DeleteKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OwnershipKeys {
-    /// Globs of znodes that, with all below them, are never read, created, changed, deleted or reported.
+    /// Globs of znodes that, with their descendants, are never read, created, changed, deleted or reported.
     pub ignore: Vec<String>,
-    /// Globs of znodes that are created from git if they are absent, and never changed or deleted.
+    /// Globs of znodes that are created from git if they are missing, but never changed or deleted.
     pub create_only: Vec<String>,
 }
 
@@ -219,7 +218,7 @@ pub struct OwnershipKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupKeys {
-    /// The size of all backups together; the oldest are deleted first, and 0 turns backups off.
+    /// The total size of all backups; the oldest are deleted first, and 0 disables backups.
     #[default(BACKUP_BYTES_MAX)]
     pub bytes_max: usize,
 }

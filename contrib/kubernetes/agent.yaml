@@ -1,4 +1,4 @@
-# An agent on every node: it deploys the version of /hosts by the script of the config map below.
+# Runs an agent on every node. The agent deploys the version in /hosts by running the script in the ConfigMap below.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -6,7 +6,7 @@ metadata:
 data:
   deploy: |
     #!/bin/sh
-    # Here deploy $TREEKEEPER_VERSION on this node; another exit code than 0 is a failure.
+    # Deploy $TREEKEEPER_VERSION on this node here. A nonzero exit code fails the deploy.
     echo "deploying $TREEKEEPER_VERSION"
 ---
 apiVersion: apps/v1
@@ -22,9 +22,9 @@ spec:
       labels: {app.kubernetes.io/name: treekeeper-agent}
     spec:
       automountServiceAccountToken: false
-      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are not configuration keys.
       enableServiceLinks: false
-      # A running deploy gets some time to end.
+      # Gives a running deploy time to finish.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true

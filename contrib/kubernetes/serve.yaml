@@ -1,4 +1,4 @@
-# The daemon: two replicas, of which one leads. README.md says which objects it reads.
+# Runs the daemon with two replicas, one of which is the leader. See README.md for the objects that it requires.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -13,9 +13,9 @@ spec:
       labels: {app.kubernetes.io/name: treekeeper}
     spec:
       automountServiceAccountToken: false
-      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are not configuration keys.
       enableServiceLinks: false
-      # A transaction in flight is finished.
+      # Allows an in-flight transaction to finish.
       terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
@@ -52,7 +52,7 @@ spec:
             - {name: ssh, mountPath: /var/lib/treekeeper/.ssh, readOnly: true}
             - {name: tokens, mountPath: /run/secrets/treekeeper, readOnly: true}
       volumes:
-        # The mirror: it is fetched again where it is gone.
+        # The git mirror, which is fetched again if it is lost.
         - name: state
           emptyDir: {}
         - name: ssh

@@ -1,4 +1,4 @@
-# One sync a minute, without a daemon. README.md says which objects it reads.
+# Syncs once a minute, without a daemon. See README.md for the objects that it requires.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -16,7 +16,7 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
-          # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+          # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are not configuration keys.
           enableServiceLinks: false
           securityContext:
             runAsNonRoot: true

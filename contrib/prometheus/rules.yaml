@@ -1,8 +1,8 @@
-# Alerts about `treekeeper serve`. Replicas of one cluster share one alert: labels that tell them apart are dropped.
-# Scrape each cluster with a label of its own if there are several.
+# Alerts for `treekeeper serve`. The rules drop per-replica labels, so the replicas of a cluster share one alert.
+# If you run several clusters, give each one a distinct label in the scrape configuration.
 #
-# A timestamp is 0 from the start of a daemon until its first success. Rules about timestamps therefore take the newest
-# value of their whole period, which survives a restart, and hold only if the metric existed before that period.
+# Timestamp metrics are 0 from startup until the first success. To survive restarts, rules on timestamps use the
+# maximum over their whole time window, and fire only if the metric existed before that window.
 groups:
   - name: treekeeper
     rules:
@@ -12,8 +12,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No treekeeper answers
-          description: New commits are not deployed, and drift is not seen.
+          summary: No treekeeper replica is responding
+          description: New commits are not deployed, and drift is not detected.
       - alert: TreekeeperNotReconciling
         expr: |
           time() - max without (instance, pod) (max_over_time(treekeeper_reconcile_last_completed_timestamp_seconds[10m])) > 600
@@ -22,8 +22,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No look at the newest commit has succeeded for ten minutes
-          description: The log of treekeeper says why; so does /readyz.
+          summary: No reconciliation has succeeded for ten minutes
+          description: Check the treekeeper log or /readyz for the cause.
       - alert: TreekeeperOutOfSync
         expr: max without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state=~"applying|blocked|pending"}) == 1
         for: 15m
@@ -31,7 +31,7 @@ groups:
           severity: warning
         annotations:
           summary: The newest commit is not deployed
-          description: "`treekeeper plan` shows what would be deployed, and what refuses it."
+          description: "Run `treekeeper plan` to see the pending changes and any blockers."
       - alert: TreekeeperStopped
         expr: max without (instance, pod) (treekeeper_stopped) == 1
         labels:
@@ -44,8 +44,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Nothing has succeeded for ten minutes
-          description: "`treekeeper status` and the log say what fails."
+          summary: treekeeper has been stalled for ten minutes
+          description: "Check `treekeeper status` and the log for the cause."
       - alert: TreekeeperStateUnknown
         expr: min without (instance, pod, treekeeper_state) (treekeeper_state{treekeeper_state="unknown"}) == 1
         for: 5m
@@ -53,7 +53,7 @@ groups:
           severity: critical
         annotations:
           summary: No replica can read or compare the cluster
-          description: "`treekeeper status --server URL` says what fails."
+          description: "Run `treekeeper status --server URL` to see the cause."
       - alert: TreekeeperHostFailed
         expr: max without (instance, pod) (treekeeper_hosts{state="failed"}) > 0
         for: 5m
@@ -61,14 +61,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} hosts report an error"
-          description: "`treekeeper status` shows which."
+          description: "Run `treekeeper status` to see the hosts and their errors."
       - alert: TreekeeperHostsBehind
         expr: max without (instance, pod) (treekeeper_convergence_age_seconds) > 3600
         labels:
           severity: warning
         annotations:
-          summary: Hosts have not reached the deployed version for an hour
-          description: The next commit waits for them.
+          summary: Hosts have been behind the deployed version for an hour
+          description: The next sync is blocked until they converge.
       - alert: TreekeeperDrift
         expr: max without (instance, pod) (treekeeper_drift_znodes) > 0
         for: 15m
@@ -76,14 +76,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} znodes differ from the deployed commit"
-          description: "`treekeeper diff` shows them, `treekeeper sync --repair` repairs them."
+          description: "Run `treekeeper diff` to see the drift, and `treekeeper sync --repair` to revert it."
       - alert: TreekeeperContested
         expr: max without (instance, pod) (treekeeper_contested_paths) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} znodes are changed back after every heal"
-          description: Another program writes what the commit defines.
+          summary: "{{ $value }} znodes drift again after every heal"
+          description: Another client keeps overwriting znodes that are managed in git.
       - alert: TreekeeperGitStale
         expr: |
           time() - max without (instance, pod) (max_over_time(treekeeper_git_last_success_timestamp_seconds[15m])) > 900
@@ -93,15 +93,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Git has not answered for 15 minutes
-          description: New commits are not seen.
+          summary: Git has been unreachable for 15 minutes
+          description: New commits are not fetched.
       - alert: TreekeeperNotificationFailed
         expr: max without (instance, pod) (treekeeper_notifications_total{outcome="disabled"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.sink }} takes no notifications any more"
-          description: It answered 410 Gone. Correct its configuration and reload treekeeper.
+          summary: "Notifications to {{ $labels.sink }} are disabled"
+          description: The recipient responded with 410 Gone. Fix its configuration and reload treekeeper.
       - alert: TreekeeperNotificationRetried
         expr: max without (instance, pod) (increase(treekeeper_notifications_total{outcome="retried"}[15m])) > 0
         for: 1h
@@ -109,7 +109,7 @@ groups:
           severity: warning
         annotations:
           summary: "Notifications to {{ $labels.sink }} have been failing for an hour"
-          description: The log says what it answered. Check its address and its token.
+          description: The log shows the recipient's response. Check its URL and token.
       - alert: TreekeeperPausedLong
         expr: max without (instance, pod) (treekeeper_paused) == 1
         for: 2h
@@ -117,4 +117,4 @@ groups:
           severity: warning
         annotations:
           summary: The cluster has been paused for two hours
-          description: The next sync ends it.
+          description: Run `treekeeper status` to see each pause and the command that ends it.

@@ -50,8 +50,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No treekeeper answers
-              description: New commits are not deployed, and drift is not seen.
+              summary: No treekeeper replica is responding
+              description: New commits are not deployed, and drift is not detected.
   - name: everything is wrong
     interval: 1m
     input_series:

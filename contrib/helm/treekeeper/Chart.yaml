@@ -1,5 +1,5 @@
 apiVersion: v2
 name: treekeeper
-description: GitOps for Apache ZooKeeper, the daemon `treekeeper serve`
+description: Runs `treekeeper serve`, the GitOps daemon for Apache ZooKeeper
 type: application
 version: 0.1.0

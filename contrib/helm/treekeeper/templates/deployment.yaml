@@ -13,16 +13,16 @@ spec:
       labels:
         {{- include "treekeeper.selector" . | nindent 8 }}
       annotations:
-        # A change of the configuration replaces the pods.
+        # Changing the configuration replaces the pods.
         checksum/config: {{ sha256sum .Values.config | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
       automountServiceAccountToken: false
-      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are no keys.
+      # A Service named treekeeper would set TREEKEEPER_PORT and other variables that are not configuration keys.
       enableServiceLinks: false
-      # A transaction in flight is finished.
+      # Allows an in-flight transaction to finish.
       terminationGracePeriodSeconds: 20
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:

@@ -70,7 +70,7 @@ fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook
 }
 
 /// Runs the commands that a sync calls for, one after the other; a failure is a warning of its receipt.
-pub async fn follow_up(commands: &[Hook], receipt: &mut Receipt) {
+pub async fn follow_up(commands: &[Hook], secret_names: &[String], receipt: &mut Receipt) {
     // An edit by hand has no commit.
     if !matches!(receipt.outcome, Outcome::Applied) || receipt.revision.is_none() {
         return;
@@ -89,7 +89,7 @@ pub async fn follow_up(commands: &[Hook], receipt: &mut Receipt) {
                 _ => error.to_string(),
             };
             let program = command.run.first().map_or("", String::as_str);
-            let why = without_secrets(&why, &[], |_| MASK.to_owned()).into_owned();
+            let why = without_secrets(&why, secret_names, |_| MASK.to_owned()).into_owned();
             receipt.warnings.push(format!(
                 "the sync succeeded, but {} {}",
                 printable(program),

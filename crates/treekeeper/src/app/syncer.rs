@@ -49,7 +49,7 @@ impl Syncer {
 
     /// Runs the operator's commands that a sync calls for.
     pub async fn follow_up(&self, receipt: &mut Receipt) {
-        hooks::follow_up(&self.after_sync, receipt).await;
+        hooks::follow_up(&self.after_sync, &self.policy.secret_names, receipt).await;
     }
 
     /// Adds a warning to a receipt if the cluster went back since an earlier one.

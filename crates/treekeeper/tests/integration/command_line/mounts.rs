@@ -268,7 +268,7 @@ fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
      --> treekeeper.toml:3:1
       |
     3 | from = "../solr"
-      | ^^^^^^^^^^^^^^^^ leads out
+      | ^^^^^^^^^^^^^^^^ outside the directory
       = help: use a path in or below the directory of the tree files
 
     error[TK0301]: the top-level znode /hosts is reserved
@@ -299,7 +299,7 @@ fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
       | ^^^^^^^^^^^^^ mounted here
       = help: replace the link with the file itself, or add it to `ignore`
 
-    error[TK1306]: no znode can have the name of the file solr/a\u{1}b
+    error[TK1306]: the name of the file solr/a\u{1}b is not a valid znode name
      --> treekeeper.toml:3:1
       |
     3 | from = "solr"
@@ -331,7 +331,7 @@ fn a_directory_is_validated_with_its_mounts() {
       | ^^^^^^^^^^^^^^^^^^ nothing to mount
       = help: `from` is relative to the directory of this file, and git does not store empty directories
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     "#);
 }
 
@@ -382,7 +382,7 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
       |   ^^^^
       = help: write each key once, directly with its value
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -392,7 +392,8 @@ fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
     let out = scene.treekeeper.home().join("reloaded");
     let shown = out.display();
     scene.configure(&format!(
-        "[[after_sync]]\npaths = ['/configs/**']\nrun = ['sh', '-c', 'cat >> {shown}; echo no Solr >&2; exit 3']\n"
+        "[secrets]\nnames = ['pin']\n[[after_sync]]\npaths = ['/configs/**']\n\
+         run = ['sh', '-c', 'cat >> {shown}; echo no Solr, pin=canary >&2; exit 3']\n"
     ));
     let mut others = files(SCHEMA);
     others[0].1 = "/a\n  n = 2\n";
@@ -401,7 +402,7 @@ fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
     assert!(!out.exists(), "nothing below /configs has changed");
     scene.commit("second", &files("<schema/>\n"));
     let said = scene.said(&["sync"]);
-    assert!(said.contains("no Solr"), "{said}");
+    assert!(said.contains("no Solr, pin=•••"), "{said}");
     assert_eq!(
         std::fs::read_to_string(&out).expect("it was run"),
         "/configs/shop/schema.xml\n"
@@ -423,7 +424,7 @@ fn no_tree_file_takes_over_what_a_running_system_keeps() {
     INFO VCS Version: <solr>
     INFO ZK Version: <first>
     error[TK1303]: a tree file defines /collections: a sync would delete the runtime state in /collections
-    hint: rename the znode; if this is meant, add it to `allow` in [roots] of the machine configuration: allow = ["/collections"]
+    hint: rename the znode; if this is intended, add it to [roots] in the machine configuration: allow = ["/collections"]
     "#);
     scene.configure("[roots]\nallow = ['/collections']\n");
     scene.treekeeper.run(&["sync"]).expect(0);

@@ -34,9 +34,7 @@ impl Worktree {
             .split(':')
             .map(|layer| top.join(layer).components().collect())
             .collect();
-        let mut above = absolute.ancestors().take_while(|above| above.starts_with(top));
-        let nearest = above.find(|above| has_tree(above));
-        let own = nearest
+        let own = nearest_tree(&absolute)
             .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
@@ -57,6 +55,13 @@ impl Worktree {
             _snapshot: snapshot,
         })
     }
+}
+
+/// Returns an absolute directory, or its nearest ancestor in the same clone, that has a repository file or tree files.
+pub fn nearest_tree(directory: &Path) -> Option<&Path> {
+    let top = git::top_of_clone(directory).unwrap_or(directory);
+    let mut above = directory.ancestors().take_while(|above| above.starts_with(top));
+    above.find(|above| has_tree(above))
 }
 
 /// Returns whether a directory has a repository file or tree files.

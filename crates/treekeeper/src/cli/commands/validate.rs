@@ -10,6 +10,7 @@ use treekeeper_core::treefile::Label;
 
 use crate::app::Problem;
 use crate::app::validate::TreeFiles;
+use crate::app::worktree::nearest_tree;
 use crate::cli::global::Global;
 use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};
@@ -39,7 +40,8 @@ pub struct ValidateArgs {
     #[arg(long, value_name = "FORMAT")]
     format: Option<FormatArg>,
     /// Tree files and the repository file, or their directory; several directories are layered in order
-    #[arg(default_value = ".", value_name = "PATH")]
+    /// [default: the current directory, or its nearest parent in the clone that has such files]
+    #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
 
@@ -54,7 +56,12 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
         (Some(format), false) => format,
     };
     let settings = global.settings()?;
-    let files = TreeFiles::read(&options.paths, &settings.read_limits())?;
+    let paths = if options.paths.is_empty() {
+        vec![default_directory()]
+    } else {
+        options.paths.clone()
+    };
+    let files = TreeFiles::read(&paths, &settings.read_limits())?;
     let verdict = files.judge(&settings.rules())?;
     let (found, secrets) = (&verdict.diagnostics, settings.secret_names());
     match format {
@@ -89,4 +96,14 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
         }
     }
     Ok(if found.is_empty() { Exit::Done } else { Exit::Error })
+}
+
+/// Returns the directory to check as a relative path, so that diagnostics stay short.
+fn default_directory() -> PathBuf {
+    let here = std::env::current_dir().unwrap_or_default();
+    let below = nearest_tree(&here).and_then(|tree| here.strip_prefix(tree).ok());
+    match below.map_or(0, |below| below.components().count()) {
+        0 => PathBuf::from("."),
+        levels => std::iter::repeat_n("..", levels).collect(),
+    }
 }

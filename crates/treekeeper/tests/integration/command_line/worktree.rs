@@ -89,3 +89,16 @@ fn a_directory_needs_files_but_no_git() {
     assert!(plan().expect(0).stdout.starts_with("+ /a\n"));
     assert!(!directory.join(".git").exists());
 }
+
+#[test]
+fn validate_checks_the_whole_clone_from_a_subdirectory() {
+    let scene = edited();
+    let (top, files) = (scene.repository.path(), scene.repository.path().join("files"));
+    let from_the_top = scene.treekeeper.run_in(&top, &["validate"]).expect(0).stdout;
+    assert!(from_the_top.contains("1 mount"), "{from_the_top}");
+    let from_below = scene.treekeeper.run_in(&files, &["validate"]).expect(0).stdout;
+    assert_eq!(from_below, from_the_top);
+    fs::write(top.join("a.zk"), "/a\n  n = \n").unwrap();
+    let said = scene.treekeeper.run_in(&files, &["validate"]).expect(1).stderr;
+    assert!(said.contains("../a.zk:2"), "{said}");
+}

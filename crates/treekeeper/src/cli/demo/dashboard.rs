@@ -53,7 +53,11 @@ impl Dashboard {
         stage.converge("db-1")?;
         stage.slow_down("web-2")?;
         run(stage, SCENE[0])?;
-        fail(stage, "db-1", "the deploy exited with code 1: no space left on device")?;
+        fail(
+            stage,
+            "db-1",
+            "the deploy exited with code 1: no space left on device",
+        )?;
         miss(stage, "web-3")?;
         run(stage, SCENE[1])?;
         let said = run(stage, TOKEN)?;

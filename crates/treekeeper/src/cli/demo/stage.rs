@@ -15,7 +15,7 @@ use treekeeper_core::operation::Depth;
 
 use super::follower::Follower;
 use super::hosts::{self, Hosts};
-use super::story::{TREE, TREE_FILE};
+use super::story::{FILES, TREE, TREE_FILE};
 use crate::app::Problem;
 use crate::app::agent::AgentSettings;
 use crate::app::config::{self, Environment, Overrides};
@@ -268,10 +268,9 @@ impl Stage {
             Ok(playground.remove(session).await?)
         }));
         removed.map_err(|problem| {
-            Problem::error(format!("cannot delete the demo's znode: {}", problem.message())).with_hint(format!(
-                "delete {} with zkCli's `deleteall`",
-                printable(playground.path())
-            ))
+            Problem::error(format!("cannot delete the demo's znode: {}", problem.message())).with_hint(
+                format!("delete {} with zkCli's `deleteall`", printable(playground.path())),
+            )
         })
     }
 }
@@ -350,10 +349,12 @@ impl Directory {
     }
 
     fn make_repository(&self) -> Result<(), Problem> {
-        for directory in [self.repository(), self.path.join("home")] {
-            fs::create_dir(&directory).map_err(|error| cannot_write(&directory, &error))?;
+        for directory in [self.repository().join("solr/shop"), self.path.join("home")] {
+            fs::create_dir_all(&directory).map_err(|error| cannot_write(&directory, &error))?;
         }
-        write(&self.repository().join(TREE_FILE), TREE)?;
+        for (name, text) in FILES.into_iter().chain([(TREE_FILE, TREE)]) {
+            write(&self.repository().join(name), text)?;
+        }
         let made = ended(self.shell(REPOSITORY_SCRIPT))?;
         match made.code {
             Some(0) => Ok(()),

@@ -17,6 +17,20 @@ pub const TREE: &str = "\
     percent = 5
 ";
 
+/// The other files of the repository: a mounted directory, and the repository file that mounts it.
+pub const FILES: [(&str, &str); 3] = [
+    (
+        "treekeeper.toml",
+        "[[mount]]\nat = \"/configs\"\nfrom = \"solr\"\nlayout = \"files\"\n",
+    ),
+    (
+        "solr/shop/solrconfig.xml",
+        "<config>\n  <!-- The shop's search index. -->\n  <luceneMatchVersion>9.12</luceneMatchVersion>\n  \
+         <query>\n    <filterCache size=\"512\"/>\n  </query>\n</config>\n",
+    ),
+    ("solr/shop/stopwords.txt", "a\nthe\n"),
+];
+
 /// One idea, shown by a few commands.
 pub struct Chapter {
     pub title: &'static str,
@@ -68,13 +82,16 @@ use treekeeper_core::report::exit::Exit;
 /// The whole story, in order.
 pub const STORY: &[Chapter] = &[
     Chapter {
-        title: "The tree is a file in git",
-        why: "It says which znodes there should be, and which properties they hold.",
-        acts: &[Run("cat shop.zk", All, Exit::Done)],
+        title: "The tree lives in git",
+        why: "A tree file defines znodes with properties, and a mount turns a directory into znodes.",
+        acts: &[
+            Run("cat shop.zk", All, Exit::Done),
+            Run("cat treekeeper.toml", All, Exit::Done),
+        ],
     },
     Chapter {
         title: "The first sync",
-        why: "ZooKeeper is empty. A sync writes what differs, in one transaction, under a lock.",
+        why: "ZooKeeper is empty. A sync writes the differences in one transaction, under a lock.",
         acts: &[
             Run("treekeeper sync", All, Exit::Done),
             Run("treekeeper tree /shop", All, Exit::Done),
@@ -87,7 +104,7 @@ pub const STORY: &[Chapter] = &[
     },
     Chapter {
         title: "A change and its plan",
-        why: "Commit it, see what a sync would do, and sync.",
+        why: "Commit the change, preview it, and sync.",
         acts: &[
             Edit("workers = 2", "workers = 4"),
             Edit("  /preview\n    percent = 5\n", ""),
@@ -103,8 +120,8 @@ pub const STORY: &[Chapter] = &[
         ],
     },
     Chapter {
-        title: "A slow host holds up the next sync",
-        why: "Nothing new is rolled out while a host still deploys the last change.",
+        title: "A slow host blocks the next sync",
+        why: "A new commit waits until every host has deployed the previous one.",
         acts: &[
             Edit("pool = 10", "pool = 20"),
             Run("git commit -qam 'A bigger pool'", All, Exit::Done),
@@ -115,8 +132,8 @@ pub const STORY: &[Chapter] = &[
         ],
     },
     Chapter {
-        title: "The live tree is edited by hand",
-        why: "A plan shows the drift, and a repair puts back what git says.",
+        title: "Drift",
+        why: "Someone edits the live tree. The plan shows the drift, and a repair reverts it.",
         acts: &[
             Run("treekeeper set /shop workers=99", All, Exit::Done),
             Run("treekeeper plan", All, Exit::Done),
@@ -124,8 +141,8 @@ pub const STORY: &[Chapter] = &[
         ],
     },
     Chapter {
-        title: "Going back",
-        why: "The bigger pool was a mistake: go back now, and fix it in git later.",
+        title: "A rollback",
+        why: "The bigger pool was a mistake: roll back now, and fix it in git later.",
         acts: &[
             Run("treekeeper rollback 1", All, Exit::Done),
             See(Converged, "both hosts follow"),
@@ -137,8 +154,8 @@ pub const STORY: &[Chapter] = &[
         ],
     },
     Chapter {
-        title: "A version that fails",
-        why: "The canary can't deploy it, and stops it for all hosts: ALL STOP.",
+        title: "A failed deploy",
+        why: "The deploy fails on the canary, which raises ALL STOP to protect the other hosts.",
         acts: &[
             Edit("workers = 4", "workers = 0"),
             Run("git commit -qam 'No workers'", All, Exit::Done),
@@ -154,8 +171,37 @@ pub const STORY: &[Chapter] = &[
         ],
     },
     Chapter {
+        title: "A mounted directory",
+        why: "Solr's configsets stay ordinary files, and the plan shows the changed lines.",
+        acts: &[
+            Run("echo and >> solr/shop/stopwords.txt", All, Exit::Done),
+            Run("treekeeper plan --worktree .", Last(5), Exit::Done),
+            Run("git commit -qam 'Add a stop word'", All, Exit::Done),
+            Run("treekeeper sync", Last(1), Exit::Done),
+            See(Converged, "both hosts follow"),
+        ],
+    },
+    Chapter {
+        title: "Nothing is lost",
+        why: "A repair backs up data that is not in git, so you can restore it and commit it.",
+        acts: &[
+            Run(
+                "echo hotfix | treekeeper set /configs/shop/stopwords.txt --raw -",
+                Last(1),
+                Exit::Done,
+            ),
+            Run("treekeeper sync --repair", Last(2), Exit::Done),
+            Run("treekeeper restore 12", Last(2), Exit::Done),
+            Run("treekeeper capture", First(2), Exit::Done),
+            Run("git commit -qam 'Keep the hotfix'", All, Exit::Done),
+            Run("treekeeper sync", Last(1), Exit::Done),
+            Run("treekeeper resume --heal", All, Exit::Done),
+            See(Converged, "both hosts follow"),
+        ],
+    },
+    Chapter {
         title: "A daemon does all of this",
-        why: "It follows the branch: a push is live in seconds, and what is edited by hand is put back.",
+        why: "It follows the branch: a push is live in seconds, and self-healing reverts drift.",
         acts: &[
             Serve("serve --listen 127.0.0.1:0 --poll 1s --drift heal"),
             Hear("treekeeper serves"),

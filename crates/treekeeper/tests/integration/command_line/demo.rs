@@ -87,8 +87,9 @@ fn the_whole_story() {
     This demo runs on an in-memory ZooKeeper at 127.0.0.1:PORT.
     It uses a temporary git repository, and cleans up at the end.
 
-    1. The tree is a file in git
-       It says which znodes there should be, and which properties they hold.
+    1. The tree lives in git
+       A tree file defines znodes with properties, and a mount turns a directory
+       into znodes.
        $ cat shop.zk
        /shop : web shop
          workers = 2
@@ -96,19 +97,29 @@ fn the_whole_story() {
            pool = 10
          /preview
            percent = 5
+       $ cat treekeeper.toml
+       [[mount]]
+       at = "/configs"
+       from = "solr"
+       layout = "files"
 
     2. The first sync
-       ZooKeeper is empty. A sync writes what differs, in one transaction, under a
+       ZooKeeper is empty. A sync writes the differences in one transaction, under a
        lock.
        $ treekeeper sync
        INFO VCS Version: HEX
        INFO ZK Version: initial
        INFO Version mismatch detected, resyncing
        INFO Importing shop.zk
+       INFO Importing solr
+       + /configs
+       + /configs/shop
+       + /configs/shop/solrconfig.xml
+       + /configs/shop/stopwords.txt
        + /shop
        + /shop/database
        + /shop/preview
-       Synced to ed7ef34eadcb: 3 created, 0 changed, 0 deleted in 1 transaction.
+       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction.
        $ treekeeper tree /shop
        /shop : web shop
          workers = 2
@@ -119,7 +130,7 @@ fn the_whole_story() {
        # the agents of web-1 and web-2 deploy this version, and report it
 
     3. A change and its plan
-       Commit it, see what a sync would do, and sync.
+       Commit the change, preview it, and sync.
        $ git diff -U0 | grep '^[-+] '
        -  workers = 2
        +  workers = 4
@@ -127,7 +138,7 @@ fn the_whole_story() {
        -    percent = 5
        $ git commit -qam 'Four workers, no preview'
        $ treekeeper plan
-       Plan for commit dd41396ab4cf:
+       Plan for commit 1831dd205000:
        ~ /shop
            ~ workers = 2 -> 4
              (1 unchanged)
@@ -135,11 +146,11 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 104 bytes).
        $ treekeeper sync
        ...
-       Synced to dd41396ab4cf: 0 created, 1 changed, 1 deleted in 1 transaction.
+       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction.
        # web-1 is the canary: it deploys first, and then web-2, slowly
 
-    4. A slow host holds up the next sync
-       Nothing new is rolled out while a host still deploys the last change.
+    4. A slow host blocks the next sync
+       A new commit waits until every host has deployed the previous one.
        $ git commit -qam 'A bigger pool'
        $ treekeeper sync
        ...
@@ -150,98 +161,143 @@ fn the_whole_story() {
        # web-2 has caught up
        $ treekeeper sync
        ...
-       Synced to 7e2d130a2ea5: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
        # both hosts follow
 
-    5. The live tree is edited by hand
-       A plan shows the drift, and a repair puts back what git says.
+    5. Drift
+       Someone edits the live tree. The plan shows the drift, and a repair reverts
+       it.
        $ treekeeper set /shop workers=99
        Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-       note: /shop is managed: any difference from 7e2d130a2ea5 there is drift, and a later sync reverts it
+       note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync reverts it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
-       Plan for commit 7e2d130a2ea5:
+       Plan for commit ce9c027d9c94:
        Drift since the last sync:
        ~ /shop
            ~ workers = 99 -> 4
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
-       hint: the cluster is already at 7e2d130a2ea5, so a plain sync changes nothing; use `treekeeper sync --repair`
+       hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; use `treekeeper sync --repair`
        $ treekeeper sync --repair
        ...
-       Synced to 7e2d130a2ea5: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
 
-    6. Going back
-       The bigger pool was a mistake: go back now, and fix it in git later.
+    6. A rollback
+       The bigger pool was a mistake: roll back now, and fix it in git later.
        $ treekeeper rollback 1
        INFO VCS Version: HEX
        INFO ZK Version: HEX
        INFO Version mismatch detected, resyncing
        INFO Importing shop.zk
+       INFO Importing solr
        ~ /shop/database
            ~ pool = 20 -> 10
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 63 bytes).
-       Rolled back to dd41396ab4cf: 0 created, 1 changed, 0 deleted in 1 transaction.
-       The cluster is pinned at dd41396ab4cf, which blocks a plain sync.
+       Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction.
+       The cluster is pinned at 1831dd205000, which blocks a plain sync.
        hint: `treekeeper unpin` lets the next sync deploy the newest commit
        # both hosts follow
        $ treekeeper sync
        ...
-       refused[TK1006]: the cluster is pinned at dd41396ab4cf by MACHINE since TIME
+       refused[TK1006]: the cluster is pinned at 1831dd205000 by MACHINE since TIME
        hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
        # exit code 3
        $ git revert --no-edit HEAD
-       [main 0d4e8cd] Revert "A bigger pool"
+       [main a8bcc9d] Revert "A bigger pool"
        ...
        $ treekeeper unpin
-       Unpinned: it was pinned at dd41396ab4cf by MACHINE since TIME.
+       Unpinned: it was pinned at 1831dd205000 by MACHINE since TIME.
        The next sync deploys the newest commit.
        $ treekeeper sync
        ...
-       Synced to 0d4e8cd6f696: 0 created, 0 changed, 0 deleted in 1 transaction.
+       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction.
        # both hosts follow
 
-    7. A version that fails
-       The canary can't deploy it, and stops it for all hosts: ALL STOP.
+    7. A failed deploy
+       The deploy fails on the canary, which raises ALL STOP to protect the other
+       hosts.
        $ git commit -qam 'No workers'
        $ treekeeper sync
        ...
-       Synced to c9bf836b261b: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction.
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
-       ALL STOP, by web-1 since TIME: c9bf836b261b failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy c9bf836b261b.
-       failed    c9bf836b261b on web-1
-       next      roll back to 0d4e8cd6f696:
-           `treekeeper rollback 0d4e8cd6f696 --force`
+       ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy 741c0bc6c378.
+       failed    741c0bc6c378 on web-1
+       next      roll back to a8bcc9df25be:
+           `treekeeper rollback a8bcc9df25be --force`
        next      push a fix and deploy it: `treekeeper sync --force`
        version   None
-       deployed  c9bf836b261b by MACHINE at TIME
+       deployed  741c0bc6c378 by MACHINE at TIME
        drift     none
-       branch    is deployed (fetched 0s ago; --fetch refreshes)
+       branch    up to date (fetched 0s ago; --fetch refreshes)
        lock      free
-       host      web-1  0d4e8cd6f696  error: /bin/sh exited with code 1
-       host      web-2  0d4e8cd6f696
+       host      web-1  a8bcc9df25be  error: /bin/sh exited with code 1
+       host      web-2  a8bcc9df25be
        $ git revert --no-edit HEAD
-       [main b36760c] Revert "No workers"
+       [main f078b69] Revert "No workers"
        ...
        $ treekeeper sync --force
        ...
-       Synced to b36760cf7f72: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction.
        # both hosts deploy the fix
 
-    8. A daemon does all of this
-       It follows the branch: a push is live in seconds, and what is edited by hand
-       is put back.
+    8. A mounted directory
+       Solr's configsets stay ordinary files, and the plan shows the changed lines.
+       $ echo and >> solr/shop/stopwords.txt
+       $ treekeeper plan --worktree .
+       ...
+           ~ text: 0 of 2 lines removed, 1 added
+                 1  a
+                 2  the
+               + 3  and
+       Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 75 bytes).
+       $ git commit -qam 'Add a stop word'
+       $ treekeeper sync
+       ...
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
+       # both hosts follow
+
+    9. Nothing is lost
+       A repair backs up data that is not in git, so you can restore it and commit
+       it.
+       $ echo hotfix | treekeeper set /configs/shop/stopwords.txt --raw -
+       ...
+       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
+       $ treekeeper sync --repair
+       ...
+       ~ /configs/shop/stopwords.txt
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
+       $ treekeeper restore 12
+       ...
+       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Self-healing of the restored znodes is paused until TIME.
+       $ treekeeper capture
+       changed /configs/shop/stopwords.txt (solr/shop/stopwords.txt)
+       Captured 1 znode in 1 file.
+       ...
+       $ git commit -qam 'Keep the hotfix'
+       $ treekeeper sync
+       ...
+       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction.
+       $ treekeeper resume --heal
+       Healing is no longer paused.
+       # both hosts follow
+
+    10. A daemon does all of this
+       It follows the branch: a push is live in seconds, and self-healing reverts
+       drift.
        $ treekeeper serve --listen 127.0.0.1:PORT --poll 1s --drift heal &
        treekeeper serves http://127.0.0.1:PORT
        $ git commit -qam 'Six workers'
-       TIME Synced to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME Synced to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction.
        # both hosts follow
        $ treekeeper set /shop workers=99
        ...
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME Healed to 9aec33afd317: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME Healed to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper get /shop
        {"type":"web shop","workers":6}
 
@@ -363,7 +419,7 @@ fn a_command_that_ends_otherwise_than_reported_is_named_and_nothing_is_left() {
     let output = stage.treekeeper.run(&["demo", "-z", &connect]).expect(1);
     assert_snapshot!(
         output.stderr,
-        @r#"error: the demo's chapter "Going back" failed: `git revert --no-edit HEAD` ended with 9, not with 0"#
+        @r#"error: the demo's chapter "A rollback" failed: `git revert --no-edit HEAD` ended with 9, not with 0"#
     );
     let end: Vec<&str> = output.stdout.lines().rev().take(3).collect();
     assert_eq!(

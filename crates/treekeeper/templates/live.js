@@ -108,7 +108,7 @@
       link.textContent = "Sign in";
       news.append(link);
     } else if (message.lost) {
-      say("The server does not answer: this is what was read last. Trying again.");
+      say("The server is not responding. This page shows the last known state; reconnecting.");
     } else if (message.found) {
       say("");
     }

@@ -199,12 +199,12 @@ impl ReadCluster {
     /// Takes the hosts; a host that disappeared between the two reads is not counted.
     fn hosts_found(
         &mut self,
-        mut found: impl FnMut(&str) -> Option<(Properties, Option<i64>)>,
+        mut found: impl FnMut(&str) -> Option<(Properties, Option<(Zxid, i64)>)>,
         now: Duration,
     ) -> Step<ClusterReading> {
         let (mut linked, mut followed) = (Vec::new(), Followed::default());
         for name in &self.own.names {
-            let Some((properties, modified_ms)) = found(name) else {
+            let Some((properties, written)) = found(name) else {
                 continue;
             };
             let version = properties.get("version").map(ClusterVersion::from_value);
@@ -217,7 +217,8 @@ impl ReadCluster {
                 error: properties.get("error").map(shown),
                 role: properties.get("role").map(shown),
                 state: properties.get("state").map(shown),
-                modified_ms,
+                modified_ms: written.map(|(_, modified_ms)| modified_ms),
+                registered: written.map(|(created, _)| created),
             });
             if linked
                 .last()
@@ -234,7 +235,10 @@ impl ReadCluster {
         let mut read = BTreeMap::new();
         for (name, found) in self.own.names.iter().zip(found) {
             let properties = match found {
-                Found::Data(data, stat) => (decode(&data).into_properties(), Some(stat.mtime_ms)),
+                Found::Data(data, stat) => (
+                    decode(&data).into_properties(),
+                    Some((Zxid(stat.czxid), stat.mtime_ms)),
+                ),
                 Found::Refused(_) => {
                     self.own.denied.push(self.hosts_path.path().join(name));
                     (Properties::default(), None)
@@ -419,9 +423,12 @@ impl Exchange for ReadCluster {
     }
 }
 
-fn properties_at(live: &LiveTree, path: &ZnodePath) -> Option<(Properties, Option<i64>)> {
+fn properties_at(live: &LiveTree, path: &ZnodePath) -> Option<(Properties, Option<(Zxid, i64)>)> {
     let node = live.content(live.find(path)?);
-    Some((decode(&node.data).into_properties(), Some(node.mtime_ms)))
+    Some((
+        decode(&node.data).into_properties(),
+        Some((node.czxid, node.mtime_ms)),
+    ))
 }
 
 /// Returns the error that a host reports, safe to print: it may quote a command with its password.

@@ -135,6 +135,8 @@ pub struct Host {
     pub state: Option<String>,
     /// When its node was last written, in milliseconds since 1970 by the server's clock, if that was read.
     pub modified_ms: Option<i64>,
+    /// The transaction that registered it, if that was read.
+    pub registered: Option<Zxid>,
 }
 
 impl Host {
@@ -182,6 +184,25 @@ pub struct OwnNodes<'a> {
 }
 
 impl ClusterReading {
+    /// Returns the deployed commit and when its last host reported it, by the server's clock, if all hosts run it.
+    ///
+    /// Only hosts that were online when the version was set count: the znode of an agent that has restarted since
+    /// tells the time of the restart, not that of the deploy.
+    pub fn converged(&self) -> Option<(String, i64)> {
+        let (node, version, commit) = (self.hosts_node.as_ref()?, self.version().ok()?, self.deployed()?);
+        if !version.is(&commit) || !self.hosts.iter().all(|host| host.runs(&version)) {
+            return None;
+        }
+        let was_online = |host: &&Host| host.registered.is_some() && host.registered < node.zxid;
+        let reports = self
+            .hosts
+            .iter()
+            .filter(was_online)
+            .filter_map(|host| host.modified_ms);
+        let last = reports.max().filter(|last| Some(*last) >= node.modified_ms)?;
+        Some((commit.to_string(), last))
+    }
+
     /// Returns the version that hosts should run; an absent `/hosts` is at `initial`.
     pub fn version(&self) -> Result<ClusterVersion, HostsFault> {
         match &self.hosts_node {

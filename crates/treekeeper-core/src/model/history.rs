@@ -89,6 +89,10 @@ pub struct Entry {
     /// Whether it has written its backup and has not finished; the counts are then what it had planned.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub interrupted: bool,
+    /// When the hosts converged on `from`, in milliseconds since 1970 by the server's clock. An entry is never
+    /// changed, so the next one records this for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from_converged_ms: Option<i64>,
 }
 
 fn is_zero(count: &usize) -> bool {
@@ -257,6 +261,7 @@ mod tests {
     fn durations_never_mix_two_clocks() {
         let mut entry = Entry {
             interrupted: Default::default(),
+            from_converged_ms: None,
             saved: Default::default(),
             schema: HISTORY_SCHEMA,
             commit: "c".to_owned(),

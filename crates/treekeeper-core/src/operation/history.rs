@@ -145,6 +145,7 @@ impl Operation {
             locked_ms: self.clock.locked_ms,
             saved: self.znodes_saved(),
             interrupted: false,
+            from_converged_ms: self.cluster.converged().map(|(_, at_ms)| at_ms),
         }
     }
 

@@ -49,6 +49,9 @@ pub struct KnownDeployment {
     /// The number of znodes.
     pub deleted: usize,
     pub duration_ms: i64,
+    /// The time from the deployment until its last host ran it; absent without hosts, or if they did not converge.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub converge_ms: Option<i64>,
     /// The digest of the plan that would undo it.
     pub inverse: Option<String>,
     /// The number of znodes that it backed up.
@@ -80,6 +83,8 @@ pub struct CommitReport {
     pub author: String,
     /// The first paragraph of its message.
     pub subject: String,
+    /// When it was committed; RFC 3339.
+    pub date: String,
     /// Who signed it, if git can verify that.
     pub signer: Option<String>,
     /// Its page on the forge, if the repository is on a server.
@@ -96,9 +101,25 @@ const NUMBERS: [usize; 2] = [0, 5];
 
 impl HistoryReport {
     /// Returns the report of entries that come oldest first.
-    pub fn of(recorded: &[Recorded]) -> HistoryReport {
+    ///
+    /// `converged` is the commit that all hosts run now, and since when.
+    pub fn of(recorded: &[Recorded], mut converged: Option<(String, i64)>) -> HistoryReport {
+        let mut deployments = Vec::new();
+        for one in recorded.iter().rev() {
+            let mut deployment = Deployment::of(one);
+            if let (Deployment::Known(known), Ok(entry)) = (&mut deployment, &one.entry) {
+                if known.is_deployment() {
+                    let own = converged.take().filter(|(commit, _)| *commit == known.commit);
+                    let since = own.map(|(_, at_ms)| at_ms.saturating_sub(one.created_ms));
+                    known.converge_ms = since.filter(|ms| *ms >= 0);
+                }
+                // The earliest record wins: agents that restart later drop out of the figure.
+                converged = entry.from.clone().zip(entry.from_converged_ms).or(converged);
+            }
+            deployments.push(deployment);
+        }
         HistoryReport {
-            deployments: recorded.iter().rev().map(Deployment::of).collect(),
+            deployments,
             older_backups: Vec::new(),
         }
     }
@@ -148,6 +169,7 @@ impl KnownDeployment {
             changed: entry.changed,
             deleted: entry.deleted,
             duration_ms: entry.duration_ms(recorded.created_ms),
+            converge_ms: None,
             inverse: entry.inverse.clone(),
             saved: entry.saved,
             interrupted: entry.interrupted,
@@ -260,7 +282,7 @@ fn line(row: &[String; 7], widths: &[usize]) -> String {
 }
 
 /// Returns `0.04s`, `12.3s` or `7m05s`.
-fn took(ms: i64) -> String {
+pub fn took(ms: i64) -> String {
     match ms {
         ..10_000 => format!("{}.{:02}s", ms / 1_000, ms % 1_000 / 10),
         10_000..60_000 => format!("{}.{}s", ms / 1_000, ms % 1_000 / 100),
@@ -279,18 +301,49 @@ mod tests {
     }
 
     #[test]
+    fn the_time_to_converge_comes_from_the_next_entry_or_the_live_hosts() {
+        let recorded = |number: u64, commit: &str, kind: &str, from: &str, converged: Option<i64>| {
+            let entry = serde_json::json!({
+                "schema": 1, "commit": commit, "from": from, "at": "", "by": "", "sync_id": "", "kind": kind,
+                "created": 0, "changed": 0, "deleted": 0, "from_converged_ms": converged,
+            });
+            Recorded {
+                number,
+                created_ms: number as i64 * 1_000,
+                entry: Entry::read(entry.to_string().as_bytes()),
+            }
+        };
+        let history = [
+            recorded(1, "a", "sync", "", None),
+            recorded(2, "a", "repair", "a", Some(1_300)),
+            recorded(3, "b", "sync", "a", Some(1_200)),
+            recorded(4, "a", "rollback", "None", None),
+        ];
+        let times = |live: &str| -> Vec<Option<i64>> {
+            let report = HistoryReport::of(&history, Some((live.to_owned(), 4_050)));
+            let time = |deployment| match deployment {
+                Deployment::Known(known) => known.converge_ms,
+                Deployment::Unreadable { unreadable, .. } => panic!("{unreadable}"),
+            };
+            report.deployments.into_iter().map(time).collect()
+        };
+        assert_eq!(times("a"), [Some(50), None, None, Some(300)]);
+        assert_eq!(times("c"), [None, None, None, Some(300)]);
+    }
+
+    #[test]
     fn what_cannot_be_read_is_reported_below_the_table() {
         let strange = Recorded {
             number: 7,
             created_ms: 0,
             entry: Err("its schema is 9, but this release reads 1".to_owned()),
         };
-        let report = HistoryReport::of(&[strange]);
+        let report = HistoryReport::of(&[strange], None);
         insta::assert_snapshot!(report.text().unwrap(), @"
         no  commit  when  kind  changes  took  by
         (number 7 cannot be read: its schema is 9, but this release reads 1)
         ");
         insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
-        assert_eq!(HistoryReport::of(&[]).text(), None);
+        assert_eq!(HistoryReport::of(&[], None).text(), None);
     }
 }

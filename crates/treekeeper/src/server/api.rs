@@ -96,9 +96,7 @@ pub(super) async fn plan(
     planned: Result<Query<Planned>, QueryRejection>,
 ) -> Response {
     let Ok(Query(mut planned)) = planned else {
-        return unclear(
-            "`back_to` must be a commit, `restore` a backup number, and `text` true or false",
-        );
+        return unclear("`back_to` must be a commit, `restore` a backup number, and `text` true or false");
     };
     let Some(number) = planned.restore else {
         return ask_with(&site, site.plan_of(planned.back_to), planned.text).await;

@@ -34,11 +34,7 @@ struct Listener {
 /// Returns the stream; one that was interrupted goes on after `Last-Event-ID`.
 pub(super) async fn events(State(site): State<Arc<Site>>, headers: HeaderMap) -> Response {
     let Ok(place) = Arc::clone(&site.streams).try_acquire_owned() else {
-        return answer::refusal(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "too many event streams",
-            None,
-        );
+        return answer::refusal(StatusCode::SERVICE_UNAVAILABLE, "too many event streams", None);
     };
     let changes = site.handle.changes();
     let mut reception = site.reception.clone();

@@ -108,11 +108,7 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
             site.log_refusal(Refusal::OtherHost);
         }
         let hint = "add this server's names to `hosts` in [serve]";
-        let refused = answer::refusal(
-            StatusCode::MISDIRECTED_REQUEST,
-            "unknown Host header",
-            Some(hint),
-        );
+        let refused = answer::refusal(StatusCode::MISDIRECTED_REQUEST, "unknown Host header", Some(hint));
         return Err(refused.into());
     }
     let action = match admits {
@@ -267,11 +263,7 @@ async fn contained(
     let caught = AssertUnwindSafe(answer).catch_unwind();
     match tokio::time::timeout(limit, caught).await {
         Ok(Ok(response)) => response,
-        Ok(Err(_)) => answer::refusal(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "internal error",
-            None,
-        ),
+        Ok(Err(_)) => answer::refusal(StatusCode::INTERNAL_SERVER_ERROR, "internal error", None),
         Err(_) => {
             let (reason, hint) = match away() {
                 Some(reason) => (reason, sentence(&Again::AtOnce.into(), Command::Serve)),

@@ -130,7 +130,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         };
         states.get_or_create(&label).set(i64::from(report.state == state));
     }
-    registry.register("state", "The state of the cluster: 1 for the current state", states);
+    registry.register("state", "1 for the current state of the cluster", states);
     gauge(
         registry,
         "leader",
@@ -223,11 +223,7 @@ fn looks(registry: &mut Registry, snapshot: &Snapshot) {
     ] {
         looks.get_or_create(&OutcomeLabel { outcome }).inc_by(count);
     }
-    registry.register(
-        "reconcile",
-        "Reconciliations, by outcome",
-        looks,
-    );
+    registry.register("reconcile", "Reconciliations, by outcome", looks);
     gauge(
         registry,
         "reconcile_last_completed_timestamp_seconds",

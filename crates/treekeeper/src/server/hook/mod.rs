@@ -276,8 +276,10 @@ pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, b
     if verdict == Verdict::Accepted {
         site.handle.hook();
         if site.hooks.seen().is_worth_a_note() {
-            site.handle
-                .note(Note::new(ActivityKind::Hook, "Webhook received; fetching the branch."));
+            site.handle.note(Note::new(
+                ActivityKind::Hook,
+                "Webhook received; fetching the branch.",
+            ));
         }
     }
     verdict.answer().into_response()

@@ -10,10 +10,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Action;
-use treekeeper_core::model::{printable, short_version};
-use treekeeper_core::report::history::{CommitReport, Commits, Deployment, KnownDeployment, SavedZnode};
+use treekeeper_core::model::printable;
+use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
 
 use super::changes::{Changes, Part};
+use super::commit::Commit;
 use super::{Frame, may, show};
 use crate::controller::{Answer, Question};
 use crate::server::form::address;
@@ -29,6 +30,10 @@ const SAVED_SHOWN_MAX: usize = 200;
 struct HistoryPage {
     frame: Frame,
     rows: Vec<Row>,
+    /// The longest time to converge, which fills its bar.
+    converge_ms_max: i64,
+    /// Whether hosts are still deploying the newest deployment.
+    is_converging: bool,
     /// Entries that can't be read, and why.
     unreadable: Vec<(u64, String)>,
     may_go_back: bool,
@@ -37,13 +42,7 @@ struct HistoryPage {
 /// A deployment.
 struct Row {
     number: u64,
-    commit: String,
-    full: String,
-    subject: String,
-    author: String,
-    signer: String,
-    /// The commit's page on the forge.
-    page: Option<String>,
+    commit: Commit,
     at: String,
     by: String,
     kind: String,
@@ -54,24 +53,21 @@ struct Row {
     changed: usize,
     deleted: usize,
     took: String,
+    converge_ms: Option<i64>,
     /// Where one goes back to it.
     back: String,
     is_deployed: bool,
 }
 
 impl Row {
+    fn converged_in(&self) -> String {
+        self.converge_ms.map(took).unwrap_or_default()
+    }
+
     fn new(known: &KnownDeployment, commits: &Commits, deployed: Option<&str>) -> Row {
-        let commit: Option<&CommitReport> = commits.get(&known.commit);
-        let full = printable(&known.commit).into_owned();
+        let commit = Commit::new(&known.commit, commits);
         Row {
             number: known.number,
-            commit: short_version(&full),
-            subject: commit.map(|commit| commit.subject.clone()).unwrap_or_default(),
-            author: commit.map(|commit| commit.author.clone()).unwrap_or_default(),
-            signer: commit
-                .and_then(|commit| commit.signer.clone())
-                .unwrap_or_default(),
-            page: commit.and_then(|commit| commit.page.clone()),
             at: known.at.clone(),
             by: known.by.clone(),
             kind: known.kind_text(),
@@ -81,9 +77,10 @@ impl Row {
             changed: known.changed,
             deleted: known.deleted,
             took: known.took(),
-            back: address("/orders/rollback", &[("target", &full)]),
+            back: address("/orders/rollback", &[("target", &commit.id)]),
             is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
-            full,
+            converge_ms: known.converge_ms,
+            commit,
         }
     }
 }
@@ -97,12 +94,17 @@ pub(crate) async fn history(State(site): State<Arc<Site>>, Extension(caller): Ex
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
     };
-    let deployed = site.handle.snapshot().report.commit;
+    let status = site.handle.snapshot().report;
+    let mut deployed = status.commit;
     let mut rows = Vec::new();
     let mut unreadable = Vec::new();
     for deployment in &report.deployments {
         match deployment {
-            Deployment::Known(known) => rows.push(Row::new(known, commits, deployed.as_deref())),
+            Deployment::Known(known) => {
+                rows.push(Row::new(known, commits, deployed.as_deref()));
+                // An earlier deployment of the same commit is not the current one.
+                deployed.take_if(|_| known.is_deployment());
+            }
             Deployment::Unreadable {
                 number,
                 unreadable: why,
@@ -113,6 +115,13 @@ pub(crate) async fn history(State(site): State<Arc<Site>>, Extension(caller): Ex
         StatusCode::OK,
         &HistoryPage {
             frame: Frame::new(&site, &caller, "/history", "History").live(),
+            converge_ms_max: rows
+                .iter()
+                .filter_map(|row| row.converge_ms)
+                .max()
+                .unwrap_or(0)
+                .max(1),
+            is_converging: status.hosts.iter().any(|host| host.behind),
             rows,
             unreadable,
             may_go_back: may(&site, &caller, Action::Rollback),

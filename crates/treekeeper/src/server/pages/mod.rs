@@ -6,6 +6,7 @@
 pub(super) mod activity;
 mod changes;
 mod code;
+mod commit;
 pub(super) mod history;
 pub(super) mod hosts;
 pub(super) mod orders;

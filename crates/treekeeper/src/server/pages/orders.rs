@@ -18,6 +18,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::Command;
 
 use super::changes::Part;
+use super::commit::Commit;
 use super::plan::Outline;
 use super::recovery::Recovery;
 use super::{Frame, may, show};
@@ -147,13 +148,13 @@ impl Act {
     /// Returns the command that does the same to a cluster that has deployed this commit.
     fn command(&self, asked: &Asked, deployed: &str) -> String {
         match self.name {
-            "stop" => "treekeeper stop --reason 'WHY'".to_owned(),
+            "stop" => "treekeeper stop --reason 'REASON'".to_owned(),
             "pause" if asked.path.is_empty() => {
-                "treekeeper pause --sync --until 2h --reason 'WHY'".to_owned()
+                "treekeeper pause --sync --until 2h --reason 'REASON'".to_owned()
             }
             "pause" => {
                 let path = shell_word(&asked.path);
-                format!("treekeeper pause --heal {path} --until 2h --reason 'WHY'")
+                format!("treekeeper pause --heal {path} --until 2h --reason 'REASON'")
             }
             "unpause" if asked.what == "sync" => "treekeeper resume --sync".to_owned(),
             "unpause" if asked.path.is_empty() => "treekeeper resume --heal".to_owned(),
@@ -204,6 +205,8 @@ struct OrderPage {
     act: Act,
     asked: Asked,
     command: String,
+    /// The commit that the action deploys or reverts to.
+    commit: Commit,
     /// What a rollback would do.
     outline: Option<Outline>,
     /// Who may do it, if the caller may not.
@@ -252,7 +255,15 @@ pub(crate) async fn ask(
     let report = site.handle.snapshot().report;
     let force = if asked.force { " --force" } else { "" };
     let failed = report.failed_deploy.as_ref().filter(|_| act.name == "resume");
+    let id = match act.name {
+        "sync" | "heal" if !asked.commit.is_empty() => Some(&asked.commit),
+        "sync" | "unpin" => report.target.as_ref(),
+        "heal" => report.commit.as_ref(),
+        "rollback" => Some(&asked.target),
+        _ => None,
+    };
     let page = OrderPage {
+        commit: Commit::read(&site, id.map_or("", String::as_str)).await,
         frame: Frame::new(&site, &caller, "", act.title),
         command: act.command(&asked, report.commit.as_deref().unwrap_or_default()) + force,
         failed: failed.map(|failed| Recovery::new(failed, may(&site, &caller, Action::Force))),
@@ -363,7 +374,7 @@ mod tests {
         {"force":true,"reason":"a <b>"}
         {"what":"hosts"}
         {"path":"/a","until":"2026-01-02T05:04:05Z","what":"heal"}
-        "soon" is no time
+        "soon" is not a valid time
         "#);
     }
 

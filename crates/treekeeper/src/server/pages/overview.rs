@@ -17,17 +17,17 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::HostState;
 use treekeeper_core::report::known::Busy;
 use treekeeper_core::report::status::HostReport;
 
 use super::activity::Row as Note;
+use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
 use super::orders::Act;
 use super::recovery::{Recovery, Way};
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show};
-use crate::controller::{Answer, Question, Snapshot};
+use crate::controller::Snapshot;
 use crate::server::Site;
 use crate::server::gate::Caller;
 
@@ -35,6 +35,8 @@ use crate::server::gate::Caller;
 const HOSTS_MAX: usize = 10;
 /// Reasons and contested znodes on the page.
 const LINES_MAX: usize = 10;
+/// A longer first sentence is split at its colon.
+const HEADLINE_BYTES_MAX: usize = 60;
 /// Activities on the page.
 const NOTES_MAX: usize = 6;
 /// How long the page waits for the outcome of an action: it must also work without ZooKeeper.
@@ -56,8 +58,8 @@ struct Overview {
     /// The first sentence of the status, and the others.
     sentence: String,
     details: String,
-    /// The commits of `road`, by their short ids.
-    commits: Commits,
+    /// The deployed commit, and the newest one if it differs, each with its label.
+    commits: Vec<(&'static str, Commit)>,
     /// When the cluster was read.
     read_at: String,
     /// Why the cluster can't be read now.
@@ -160,17 +162,48 @@ pub(crate) async fn overview(
     show(StatusCode::OK, &page)
 }
 
-/// Returns what the mirror knows of the newest and the deployed commit; nothing if that takes long.
-async fn commits(site: &Site, report: &DaemonReport) -> Commits {
-    let ids = report.target.iter().chain(&report.commit).cloned().collect();
-    let reader = site.reader();
-    let read = tokio::time::timeout(ACTION_READ_MAX, reader.read(Question::Commits(ids))).await;
-    match read.ok().and_then(Result::ok).as_deref() {
-        Some(Answer::Commits(commits)) => commits
-            .iter()
-            .map(|(id, commit)| (short_version(id), commit.clone()))
-            .collect(),
-        _ => Commits::default(),
+async fn commits(site: &Site, report: &DaemonReport) -> Vec<(&'static str, Commit)> {
+    let newest = report.target.clone().filter(|_| report.target != report.commit);
+    let known = commit::read(site, newest.iter().chain(&report.commit).cloned().collect()).await;
+    let labelled = [("newest", &newest), ("deployed", &report.commit)].into_iter();
+    labelled
+        .filter_map(|(label, id)| Some((label, Commit::new(id.as_ref()?, &known))))
+        .collect()
+}
+
+/// Splits the status into a short headline and its details.
+fn headline(report: &DaemonReport) -> (String, String) {
+    let sentence = &report.sentence;
+    if let Some(details) = sentence.strip_prefix("ALL STOP, ") {
+        return (
+            "ALL STOP: deploys and syncs are blocked.".to_owned(),
+            format!("Stopped {details}"),
+        );
+    }
+    let first = sentence.find(". ").map_or(sentence.len(), |at| at + 1);
+    let reason = sentence[..first]
+        .split_once(": ")
+        .filter(|_| first > HEADLINE_BYTES_MAX);
+    match reason {
+        Some((state, _)) => (format!("{state}."), capitalized(&sentence[state.len() + 2..])),
+        None => (
+            sentence[..first].to_owned(),
+            sentence[first..].trim_start().to_owned(),
+        ),
+    }
+}
+
+/// Capitalizes a sentence, unless it starts with something other than a plain word, such as a commit id.
+fn capitalized(text: &str) -> String {
+    let is_word = |word: &&str| word.bytes().all(|byte| byte.is_ascii_lowercase());
+    match text
+        .split(' ')
+        .next()
+        .filter(is_word)
+        .and_then(|word| word.get(..1))
+    {
+        Some(initial) => initial.to_uppercase() + &text[1..],
+        None => text.to_owned(),
     }
 }
 
@@ -192,17 +225,12 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
-    let (sentence, details) = report.sentence.split_at(
-        report
-            .sentence
-            .find(". ")
-            .map_or(report.sentence.len(), |at| at + 1),
-    );
+    let (sentence, details) = headline(report);
     Overview {
         frame,
-        sentence: sentence.to_owned(),
-        details: details.trim_start().to_owned(),
-        commits: Commits::default(),
+        sentence,
+        details,
+        commits: Vec::new(),
         read_at: report.observed_at.clone().unwrap_or_default(),
         away: snapshot.away.clone().unwrap_or_default(),
         answers: Vec::new(),
@@ -376,6 +404,26 @@ mod tests {
         assert!(page.matches("alert(1)").count() >= 6);
         let place = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text}: {page}"));
         assert!(place("failed") < place("behind") && place("behind") < place(">converged<"));
+    }
+
+    #[test]
+    fn the_headline_is_one_short_sentence() {
+        let split = |sentence: &str| {
+            let mut report = Snapshot::default().report;
+            report.sentence = sentence.to_owned();
+            let (headline, details) = headline(&report);
+            format!("{headline} | {details}")
+        };
+        let sentences = [
+            "Converged: 2 of 2 hosts at 0defaced0def. More.",
+            "ALL STOP, by ada since noon: disk full. `treekeeper resume` lifts the stop.",
+            "0defaced0def is not deployed: the plan deletes 97% of /jobs (30 of 31 znodes); the limit is 30%.",
+        ];
+        insta::assert_snapshot!(sentences.map(split).join("\n"), @"
+        Converged: 2 of 2 hosts at 0defaced0def. | More.
+        ALL STOP: deploys and syncs are blocked. | Stopped by ada since noon: disk full. `treekeeper resume` lifts the stop.
+        0defaced0def is not deployed. | The plan deletes 97% of /jobs (30 of 31 znodes); the limit is 30%.
+        ");
     }
 
     #[test]

@@ -9,11 +9,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Action;
-use treekeeper_core::model::short_version;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::{Command, blockers, counted};
 
 use super::changes::{Changes, Part};
+use super::commit::Commit;
 use super::{Frame, may, show};
 use crate::app::places::Places;
 use crate::controller::{Answer, Question};
@@ -36,9 +36,7 @@ struct PlanPage {
     is_drift: bool,
     /// How many znodes differ.
     count: String,
-    commit: String,
-    /// Its full id, which the buttons name.
-    reviewed: String,
+    commit: Commit,
     outline: Outline,
     /// Where all changes are, if these are not all.
     whole: &'static str,
@@ -138,7 +136,7 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
         root: &asked.root,
         from: asked.from,
     };
-    let commit = plan.ending().commit.unwrap_or_default();
+    let commit = Commit::read(site, &plan.ending().commit.unwrap_or_default()).await;
     let is_part = !asked.root.is_empty() || asked.from > 0;
     show(
         StatusCode::OK,
@@ -146,8 +144,7 @@ async fn page(site: &Site, caller: &Caller, question: Question, asked: &Asked, i
             frame: Frame::new(site, caller, "/plan", title).live(),
             is_drift,
             count: counted(plan.count(), "znode"),
-            commit: short_version(&commit),
-            reviewed: commit,
+            commit,
             outline: Outline::of(plan, places, Command::Plan, part),
             whole: if is_part { address } else { "" },
             may_sync: may(site, caller, Action::Sync),

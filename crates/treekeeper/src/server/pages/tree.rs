@@ -195,8 +195,10 @@ fn page(
 /// Returns the data of a znode as lines, if they are text or a JSON file.
 fn text_of(path: &ZnodePath, znode: &SeenZnode) -> Option<Vec<NumberedLine>> {
     znode.text.clone().or_else(|| {
-        let is_json = path.name().ends_with(".json") && !znode.lines.is_empty();
-        let value: serde_json::Value = serde_json::from_str(&znode.properties).ok().filter(|_| is_json)?;
+        if !path.name().ends_with(".json") || znode.lines.is_empty() {
+            return None;
+        }
+        let value: serde_json::Value = serde_json::from_str(&znode.properties).ok()?;
         value.get("string_value").is_none().then(|| {
             (1..)
                 .zip(format!("{value:#}").lines().map(str::to_owned))
@@ -334,6 +336,10 @@ fn defined(found: &DefinedReport) -> Files {
         sentence: match found.live {
             _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
             LiveWord::Same => "The live znode matches the deployed commit.".to_owned(),
+            LiveWord::Differs if !text.is_empty() && text.iter().all(|row| row.is_same) => {
+                "The live znode differs from the deployed commit, in a masked secret, in whitespace, or after the \
+                 first 5,000 lines.".to_owned()
+            }
             LiveWord::Differs => "The live znode differs from the deployed commit.".to_owned(),
             LiveWord::Missing => "The deployed commit defines this znode, but it does not exist.".to_owned(),
         },

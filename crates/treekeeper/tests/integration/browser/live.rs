@@ -39,10 +39,10 @@ fn a_server_that_goes_is_missed_and_found_again() {
     site.log_in(browser, "viewer");
     site.daemon.signal("-KILL");
     wait("the message", || {
-        browser.text().contains("The server does not answer")
+        browser.text().contains("The server is not responding")
     });
     site.restart();
-    wait("the page", || !browser.text().contains("does not answer"));
+    wait("the page", || !browser.text().contains("is not responding"));
     assert!(!browser.text().contains("Your session has expired"));
 }
 

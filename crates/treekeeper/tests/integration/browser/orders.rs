@@ -32,7 +32,7 @@ fn an_admin_orders_everything() {
 
     browser.open(&site.url("/orders/pause"));
     browser.fill("#reason", "a move");
-    send(&browser, "Syncs by daemons are paused until");
+    send(&browser, "Automatic syncs are paused until");
     let second = site.repository.commit(&[(
         "shop.zk",
         "/shop : web shop\n  workers = 7\n  /database\n  /preview\n",
@@ -41,7 +41,11 @@ fn an_admin_orders_everything() {
         browser.open(&site.url("/plan"));
         browser.text().contains("workers = 2 -> 7")
     });
+    let subject = site.repository.git(&["log", "-1", "--format=%s"]);
+    assert_eq!(browser.texts("main .commit b"), [subject.trim()]);
     browser.press("Sync now");
+    wait("the confirmation", || browser.has("section.order"));
+    assert_eq!(browser.texts("main .commit b"), [subject.trim()]);
     send(&browser, &format!("sync of {second:.12}: Synced to"));
     wait("the sync", || site.session.text("/hosts").contains(&second));
     assert!(site.session.text("/shop").contains('7'));
@@ -72,7 +76,7 @@ fn an_admin_orders_everything() {
     browser.fill("#reason", "for nothing");
     send(&browser, "abort (for nothing)");
     browser.press("End the pause");
-    send(&browser, "not paused any more");
+    send(&browser, "no longer paused");
     wait("the newest commit", || {
         site.session.text("/hosts").contains(&second)
     });
@@ -99,20 +103,20 @@ fn a_page_offers_what_its_reader_may_do() {
         }
     }
     assert_snapshot!(table, @"
-    viewer, stop: This needs the role operator: viewer is viewer.
-    viewer, resume: This needs the role admin: viewer is viewer.
-    viewer, pause: This needs the role operator: viewer is viewer.
-    viewer, rollback: This needs the role admin: viewer is viewer.
-    viewer, unpin: This needs the role admin: viewer is viewer.
-    viewer, heal: This needs the role admin: viewer is viewer.
-    viewer, sync: This needs the role operator: viewer is viewer.
-    viewer, abort: This needs the role operator: viewer is viewer.
+    viewer, stop: This action requires the operator role, and viewer has the viewer role.
+    viewer, resume: This action requires the admin role, and viewer has the viewer role.
+    viewer, pause: This action requires the operator role, and viewer has the viewer role.
+    viewer, rollback: This action requires the admin role, and viewer has the viewer role.
+    viewer, unpin: This action requires the admin role, and viewer has the viewer role.
+    viewer, heal: This action requires the admin role, and viewer has the viewer role.
+    viewer, sync: This action requires the operator role, and viewer has the viewer role.
+    viewer, abort: This action requires the operator role, and viewer has the viewer role.
     operator, stop: a form
-    operator, resume: This needs the role admin: operator is operator.
+    operator, resume: This action requires the admin role, and operator has the operator role.
     operator, pause: a form
-    operator, rollback: This needs the role admin: operator is operator.
-    operator, unpin: This needs the role admin: operator is operator.
-    operator, heal: This needs the role admin: operator is operator.
+    operator, rollback: This action requires the admin role, and operator has the operator role.
+    operator, unpin: This action requires the admin role, and operator has the operator role.
+    operator, heal: This action requires the admin role, and operator has the operator role.
     operator, sync: a form
     operator, abort: a form
     admin, stop: a form
@@ -134,7 +138,7 @@ fn a_way_back_that_there_is_not_is_explained() {
     let ask = |target: &str| site.exchange(&format!("GET /orders/rollback?target={target}"), &headers, "");
     let beyond = ask("99");
     assert!(
-        beyond.starts_with("HTTP/1.1 404") && beyond.contains("the history reaches back"),
+        beyond.starts_with("HTTP/1.1 404") && beyond.contains("the history has only"),
         "{beyond}"
     );
     let unknown = ask("nothing");

@@ -75,10 +75,10 @@ fn every_page_works_without_scripts() {
         ("Plan", "Nothing to change"),
         ("Drift", "Nothing to change"),
         ("Tree", "children here"),
-        ("Hosts", "No hosts report here"),
+        ("Hosts", "No hosts are registered"),
         ("History", "web shop"),
         ("Activity", "Activity"),
-        ("Overview", "The tree is as deployed"),
+        ("Overview", "The tree is in sync"),
     ] {
         browser.press(page);
         if page != "History" {
@@ -137,7 +137,7 @@ fn pages_say_what_commands_print() {
     site.repository.commit(&[("shop.zk", tree)]);
     wait("the commit", || {
         browser.open(&site.url("/"));
-        browser.text().contains("is planned and waits for a sync")
+        browser.text().contains("is planned and waiting for a sync")
     });
     let squeezed = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
 

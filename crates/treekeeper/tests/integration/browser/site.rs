@@ -114,7 +114,7 @@ impl Site {
     pub fn change_tokens(&mut self, text: &str) {
         self.treekeeper.file("tokens", text);
         self.daemon.signal("-HUP");
-        self.daemon.line_with("was read again");
+        self.daemon.line_with("Reloaded the configuration");
     }
 
     /// Logs a browser in with a new token of this role.
@@ -125,7 +125,7 @@ impl Site {
         browser.press("Sign in");
         wait("the overview", || browser.address() == self.url("/"));
         wait("the first look", || {
-            !browser.text().contains("was not read yet") || {
+            !browser.text().contains("has not been read yet") || {
                 browser.open(&self.url("/"));
                 false
             }

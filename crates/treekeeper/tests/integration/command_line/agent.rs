@@ -106,3 +106,27 @@ fn nothing_is_deployed_under_a_pause() {
     web.run(&["agent", "--once"]).expect(0);
     assert!(!web.home().join("run/deployed").exists());
 }
+
+#[test]
+fn the_history_keeps_how_long_the_hosts_took_to_converge() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let web = machine(&scene, "web-1", "sleep 0.3");
+    let _agent = Foreground::start_with_messages(&web, &["agent"]);
+    let converged = || {
+        wait("the host", || {
+            host(&scene, "web-1")["version"] == scene.session.json("/hosts")["version"]
+        });
+    };
+    converged();
+    for number in [2, 3] {
+        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        scene.said(&["sync"]);
+        converged();
+    }
+    let history: Value =
+        serde_json::from_str(&scene.treekeeper.stdout(&["history", "--json"])).expect("JSON");
+    let took = |index: usize| history["deployments"][index]["converge_ms"].as_i64();
+    assert!(took(1) >= Some(300), "{history}");
+    // The agent started after the first deployment, so that time says nothing about the deploy.
+    assert_eq!(took(2), None);
+}

@@ -1,0 +1,54 @@
+//! A commit as every page shows it: subject, author, age and a link to the forge (`commit.html`).
+
+use std::time::Duration;
+
+use treekeeper_core::model::{printable, short_version};
+use treekeeper_core::report::history::{CommitReport, Commits};
+
+use crate::controller::{Answer, Question};
+use crate::server::Site;
+
+/// How long a page waits for git before it shows commits by their ids alone.
+const READ_MAX: Duration = Duration::from_secs(1);
+
+/// A commit, and its description if the mirror has it.
+#[derive(Clone, Default)]
+pub(super) struct Commit {
+    /// Empty if there is no commit.
+    pub(super) id: String,
+    pub(super) known: Option<CommitReport>,
+}
+
+impl Commit {
+    pub(super) fn new(id: &str, commits: &Commits) -> Commit {
+        Commit {
+            id: printable(id).into_owned(),
+            known: commits.get(id).cloned(),
+        }
+    }
+
+    /// Reads the description of one commit from the mirror.
+    pub(super) async fn read(site: &Site, id: &str) -> Commit {
+        Commit::new(id, &read(site, vec![id.to_owned()]).await)
+    }
+
+    pub(super) fn short(&self) -> String {
+        short_version(&self.id)
+    }
+
+    /// Returns the author's name without the email address.
+    pub(super) fn author(&self) -> &str {
+        let author = self.known.as_ref().map_or("", |known| &known.author);
+        author.rsplit_once(" <").map_or(author, |(name, _)| name)
+    }
+}
+
+/// Reads the descriptions of commits from the mirror; returns none if that takes too long.
+pub(super) async fn read(site: &Site, ids: Vec<String>) -> Commits {
+    let reader = site.reader();
+    let read = tokio::time::timeout(READ_MAX, reader.read(Question::Commits(ids))).await;
+    match read.ok().and_then(Result::ok).as_deref() {
+        Some(Answer::Commits(commits)) => commits.clone(),
+        _ => Commits::default(),
+    }
+}

@@ -179,8 +179,10 @@ impl NewToken {
 pub enum Fault {
     #[error("expected `name role sha256`")]
     Fields,
-    #[error("a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most \
-         {NAME_BYTES_MAX} of them")]
+    #[error(
+        "a name may contain only letters, digits, `.`, `_`, `-` and `@`, at most \
+         {NAME_BYTES_MAX} of them"
+    )]
     Name,
     #[error("the role must be viewer, operator or admin")]
     Role,

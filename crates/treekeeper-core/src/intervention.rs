@@ -161,8 +161,10 @@ pub enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Doubt {
     /// `/hosts` says something else than what was to be written.
-    #[error("the connection was lost while setting the version, and the version now has a different \
-         value")]
+    #[error(
+        "the connection was lost while setting the version, and the version now has a different \
+         value"
+    )]
     Version,
     /// The pin is still there.
     #[error("the connection was lost while unpinning, and the cluster is still pinned")]

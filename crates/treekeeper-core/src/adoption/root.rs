@@ -71,7 +71,9 @@ pub fn adopt(
     rules: &Rules,
 ) -> Result<Adopted, Skipped> {
     let skip = |reason| Skipped::new(path, reason);
-    let top = tree.find(path).ok_or_else(|| skip("it was deleted during the scan"))?;
+    let top = tree
+        .find(path)
+        .ok_or_else(|| skip("it was deleted during the scan"))?;
     if let Some(reason) = reason_to_skip(tree, top) {
         return Err(skip(reason));
     }

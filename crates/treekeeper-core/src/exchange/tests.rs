@@ -169,7 +169,7 @@ fn behind_bad_news_nothing_more_is_sent() {
     pipeline.send();
     pipeline.heard(Heard::Refused(Some(1), OpFault::BadVersion));
     assert!(pipeline.send().is_none() && pipeline.is_waiting());
-    pipeline.heard(Heard::Lost("the connection broke".to_owned()));
+    pipeline.heard(Heard::Lost("the connection was lost".to_owned()));
     let ended = pipeline.end();
     assert!(
         matches!(

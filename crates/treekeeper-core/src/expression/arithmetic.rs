@@ -270,7 +270,9 @@ fn float_power(a: f64, b: f64) -> Evaluated<PyValue> {
         return Err(arithmetic("0 cannot be raised to a negative power"));
     }
     if a < 0.0 && a.is_finite() && b.is_finite() && b.fract() != 0.0 {
-        return Err(arithmetic("a negative number cannot be raised to a fractional power"));
+        return Err(arithmetic(
+            "a negative number cannot be raised to a fractional power",
+        ));
     }
     let value = a.powf(b);
     if value.is_infinite() && a.is_finite() && b.is_finite() {

@@ -164,10 +164,7 @@ pub fn contains(container: &PyValue, item: &PyValue) -> Evaluated<bool> {
             };
             Ok(part.is_empty() || finds(&text, &part))
         }
-        other => Err(type_error(format!(
-            "`in` cannot search {}",
-            other.type_name()
-        ))),
+        other => Err(type_error(format!("`in` cannot search {}", other.type_name()))),
     }
 }
 

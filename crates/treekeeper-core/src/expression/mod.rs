@@ -49,9 +49,8 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
         error = error.at(0..end);
         error.span = error.span.start.min(end)..error.span.end.min(end);
         match (error.code == Code::BAD_NUMBER).then(|| computed_text(expression)) {
-            Some(Some(text)) if text.contains(&error.span.start) => {
-                error.with_help("this looks like a date, an address or a range: put the whole value in quotes")
-            }
+            Some(Some(text)) if text.contains(&error.span.start) => error
+                .with_help("this looks like a date, an address or a range: put the whole value in quotes"),
             _ => error,
         }
     };

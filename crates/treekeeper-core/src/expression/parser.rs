@@ -178,10 +178,7 @@ impl Parser<'_> {
             Kind::Name(name) if name == "for" => {
                 return unsupported("comprehensions are", token.span.clone());
             }
-            Kind::Operator("=") => ExpressionError::new(
-                Code::SYNTAX,
-                "unexpected `=` in the value",
-            ),
+            Kind::Operator("=") => ExpressionError::new(Code::SYNTAX, "unexpected `=` in the value"),
             _ => {
                 let shown = crate::model::printable(&self.text[token.span.clone()]).into_owned();
                 ExpressionError::new(Code::SYNTAX, format!("`{shown}` is not expected here"))

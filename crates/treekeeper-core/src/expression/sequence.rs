@@ -19,8 +19,10 @@ pub fn decode_ascii(bytes: &[u8]) -> Evaluated<Text> {
         None => Ok(Text::from(String::from_utf8_lossy(bytes).into_owned())),
         Some(place) => Err(ExpressionError::new(
             Code::NOT_TEXT,
-            format!("byte {place} of the byte string is not ASCII, so it cannot be combined with a \
-                 unicode string"),
+            format!(
+                "byte {place} of the byte string is not ASCII, so it cannot be combined with a \
+                 unicode string"
+            ),
         )
         .with_help("write both as u'...'")),
     }

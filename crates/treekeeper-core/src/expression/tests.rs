@@ -120,13 +120,13 @@ fn refusals_say_what_to_write_instead() {
     TK0205 [is] `is` is not supported (compare with == or !=)
     TK0205 [{1,] sets are not supported (write a list: [...])
     TK0205 [1j] complex numbers are not supported
-    TK0205 [u'\N{DASH}'] \N{...} names of characters are not known here (write the character itself, or its \u escape)
+    TK0205 [u'\N{DASH}'] \N{...} escapes are not supported (write the character itself, or its \u escape)
     TK0208 [1 < 'a'] int and str cannot be ordered (compare values of the same type)
     TK0209 [1/0] division by zero
-    TK0208 ['a' + 1] str + int has no value (to insert a value into a string, write '...%s' % value)
-    TK0206 ['\x4'] \x needs 2 hexadecimal digits after it (for a backslash itself write \\)
+    TK0208 ['a' + 1] str + int is not supported (to insert a value into a string, write '...%s' % value)
+    TK0206 ['\x4'] \x must be followed by 2 hexadecimal digits (for a literal backslash, write \\)
     TK0207 [08] 08 is not a number (a leading 0 makes it octal: write 8, or '08' for text)
-    TK0206 ['abc] the string has no closing quote (add ' at its end)
+    TK0206 ['abc] the string has no closing quote (add ' at the end)
     TK0210 ['%s %s' % 1] there are not enough arguments for the format string
     TK0210 ['%q' % 1] %q is not a valid conversion (use %s for any value, %d for an integer and %% for a percent sign)
     TK0211 [[1][5]] the index is out of range: there are 1 elements

@@ -50,7 +50,8 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
             secondary: None,
             help: Some(
                 "correct the path or define the znode; ignore this warning if an application \
-                 creates the znode".to_owned(),
+                 creates the znode"
+                    .to_owned(),
             ),
         })
     };

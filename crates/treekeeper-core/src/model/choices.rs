@@ -9,10 +9,10 @@ use strum::IntoStaticStr;
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Overlay {
-    /// Property by property; two overlays may not disagree.
+    /// An overlay sets individual properties; two overlays must not conflict.
     #[default]
     Merge,
-    /// Entire znodes, and the last file wins, as in zc.zkdeployment.
+    /// An overlay replaces entire znodes, and the last file wins.
     Replace,
 }
 
@@ -21,11 +21,10 @@ pub enum Overlay {
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Bump {
-    /// Every commit, as the original.
+    /// Every commit.
     #[default]
     Commit,
-    /// Those whose merged tree differs from the deployed one: a commit that only touches a README does not make the
-    /// hosts deploy.
+    /// Only commits that change the tree, so that a change to a README does not make the hosts deploy.
     Tree,
 }
 

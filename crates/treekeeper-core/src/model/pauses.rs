@@ -65,9 +65,7 @@ impl Pause {
     pub fn reported_at(&self, now: Timestamp) -> String {
         let (what, are) = self.what();
         match self.hold.until() {
-            Some(until) if until <= now => {
-                printable(&format!("{what} {are} no longer paused.")).into_owned()
-            }
+            Some(until) if until <= now => printable(&format!("{what} {are} no longer paused.")).into_owned(),
             _ => self.reported(),
         }
     }
@@ -90,7 +88,7 @@ impl Pause {
         match &self.hold {
             Hold::Hosts => ("The hosts".to_owned(), "are"),
             Hold::Sync { .. } => ("Automatic syncs".to_owned(), "are"),
-            Hold::Heal { path: None, .. } => ("Healing".to_owned(), "is"),
+            Hold::Heal { path: None, .. } => ("Self-healing".to_owned(), "is"),
             Hold::Heal { path: Some(path), .. } => (format!("Self-healing of {path}"), "is"),
         }
     }
@@ -256,9 +254,9 @@ mod tests {
         assert_eq!(pauses.with(heal(None, 99), at(80)).len(), 2);
         let said: Vec<String> = pauses.lasting(at(1)).map(Pause::reported).collect();
         insta::assert_snapshot!(said.join("\n"), @"
-        Syncs by daemons are paused until 1970-01-01T00:01:40Z by jim: a drill.
-        Healing of /a is paused until 1970-01-01T00:00:50Z by jim: a drill.
-        Healing is paused until 1970-01-01T00:01:10Z by jim: a drill.
+        Automatic syncs are paused until 1970-01-01T00:01:40Z by jim: a drill.
+        Self-healing of /a is paused until 1970-01-01T00:00:50Z by jim: a drill.
+        Self-healing is paused until 1970-01-01T00:01:10Z by jim: a drill.
         ");
     }
 }

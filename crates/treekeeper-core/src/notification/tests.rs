@@ -171,7 +171,7 @@ fn a_commit_has_a_status_until_its_last_word() {
     state = report(OLD);
     state.hosts = vec![host("a", false, None)];
     insta::assert_snapshot!(said(&state), @"
-    feed Overtaken: Overtaken by 0defaced0def.
+    feed Overtaken: Superseded by 0defaced0def.
     0def Success: Deployed to all hosts.
     ");
 }

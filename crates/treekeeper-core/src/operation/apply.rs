@@ -324,14 +324,16 @@ impl Operation {
             return None;
         }
         let shown = crate::model::printable(place).into_owned();
-        Some(self.fail(
-            Failure::new(format!(
-                "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \
+        Some(
+            self.fail(
+                Failure::new(format!(
+                    "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \
                  last one at {shown}"
-            ))
-            .with_code(Code::PLAN_STALE)
-            .with_remedy(Again::WithoutTheWriter),
-        ))
+                ))
+                .with_code(Code::PLAN_STALE)
+                .with_remedy(Again::WithoutTheWriter),
+            ),
+        )
     }
 
     /// Counts another plan whose fate had to be read; returns the end if there were too many.

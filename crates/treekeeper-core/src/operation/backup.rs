@@ -163,7 +163,9 @@ impl Operation {
         }
         let numbers = store.parts.iter().flatten().map(|name| name.number);
         let Some(number) = self.take_number(numbers, store.has_own_root) else {
-            return self.cannot_back_up(Unsaved::Unwritable("the ACL of the history does not allow reading it".to_owned()));
+            return self.cannot_back_up(Unsaved::Unwritable(
+                "the ACL of the history does not allow reading it".to_owned(),
+            ));
         };
         let is_leftover = |name: &PartName| name.number == number && name.part >= self.backup.parts;
         let (leftovers, stored): (BTreeSet<_>, BTreeSet<_>) =

@@ -173,8 +173,10 @@ impl Operation {
 
     fn is_for_hosts(&self) -> Failure {
         let hosts = &self.cluster.hosts_path;
-        Failure::new(format!("{hosts} is the hosts znode, and cannot be defined in a tree file"))
-            .with_code(Code::RESERVED)
+        Failure::new(format!(
+            "{hosts} is the hosts znode, and cannot be defined in a tree file"
+        ))
+        .with_code(Code::RESERVED)
     }
 
     fn make_plan(&mut self, live: &LiveTree, protections: &[Protection]) -> Result<plan::Plan, Failure> {

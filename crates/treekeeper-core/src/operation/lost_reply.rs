@@ -184,11 +184,9 @@ impl Operation {
             return self.end(Outcome::Applied);
         }
         self.end(Outcome::Failed(
-            Failure::new(
-                "the lock or the session was lost, and the edit was not applied, or only in part",
-            )
-            .with_code(Code::SESSION_LOST)
-            .with_remedy(Again::ForTheRest),
+            Failure::new("the lock or the session was lost, and the edit was not applied, or only in part")
+                .with_code(Code::SESSION_LOST)
+                .with_remedy(Again::ForTheRest),
         ))
     }
 

@@ -66,7 +66,7 @@ mod tests {
         let lines: Vec<String> = all.iter().map(ToString::to_string).collect();
         insta::assert_snapshot!(lines.join("\n"), @"
         /a gets the ACL digest:keeper:cdrwa; anyone can read it
-        /a and another new znode get the ACL digest:keeper:cdrwa; nobody can read them
+        /a and another new znode get the ACL digest:keeper:cdrwa; no client can read them
         /a and 2 more new znodes get the ACL digest:keeper:cdrwa; only digest:keeper can read them
         /a and 8 more new znodes get the ACL digest:keeper:cdrwa; only ip:1, ip:2, ip:3 and 2 more can read them
         ");

@@ -31,9 +31,8 @@ impl Operation {
                 self.receipt.warn_once(warning);
                 continue;
             }
-            let message = format!(
-                "a tree file defines {shown}: a sync would delete the runtime state in {data}"
-            );
+            let message =
+                format!("a tree file defines {shown}: a sync would delete the runtime state in {data}");
             return Some(
                 Failure::new(message)
                     .with_code(Code::RUN_TIME_ROOT)

@@ -27,8 +27,10 @@ impl Stale {
                  matches"
             }
             (_, 1) => "the plan is stale: the cluster has changed since it was created",
-            _ => "the plan is stale: the cluster has changed in several places since it was \
-                 created",
+            _ => {
+                "the plan is stale: the cluster has changed in several places since it was \
+                 created"
+            }
         }
         .to_owned()
     }

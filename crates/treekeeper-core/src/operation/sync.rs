@@ -30,9 +30,9 @@ impl Operation {
         self.receipt.from = cluster.version().ok();
         self.receipt.altered_by_hand = altered_by_hand(&cluster);
         if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
-            self.receipt.notes.push(format!(
-                "skipped {odd} invalid znode names in {ROOTS_PATH}"
-            ));
+            self.receipt
+                .notes
+                .push(format!("skipped {odd} invalid znode names in {ROOTS_PATH}"));
         }
         if cluster.version() == Ok(ClusterVersion::Stop) && cluster.hosts_node.is_some() {
             self.stop_seen = cluster.hosts_node.as_ref().map(|node| node.data_version);
@@ -388,10 +388,12 @@ impl Operation {
         }
         if self.attempt.progress.is_some() && !self.marker_stands() {
             return self.fail(
-                Failure::new("another client changed the version or the state while the batches were \
-                     being applied")
-                    .with_code(Code::PLAN_STALE)
-                    .with_remedy(Look::Cluster),
+                Failure::new(
+                    "another client changed the version or the state while the batches were \
+                     being applied",
+                )
+                .with_code(Code::PLAN_STALE)
+                .with_remedy(Look::Cluster),
             );
         }
         if self.cluster.own_nodes().is_none() {

@@ -276,7 +276,7 @@ fn end(receipt: &Receipt) -> String {
     for warning in receipt
         .warnings
         .iter()
-        .filter(|it| !it.contains("backups are off"))
+        .filter(|it| !it.contains("backups are disabled"))
     {
         text.push_str(&format!("\nwarning: {warning}"));
     }

@@ -84,11 +84,11 @@ impl Operation {
     ) -> Result<Commitment, Failure> {
         let cluster = &self.cluster;
         let Some(own) = cluster.own_nodes() else {
-            return Err(
-                Failure::new("the hosts znode or /treekeeper was deleted before the plan was created")
-                    .with_code(Code::PLAN_STALE)
-                    .with_remedy(Again::AtOnce),
-            );
+            return Err(Failure::new(
+                "the hosts znode or /treekeeper was deleted before the plan was created",
+            )
+            .with_code(Code::PLAN_STALE)
+            .with_remedy(Again::AtOnce));
         };
         let (hosts, state, state_version) = (own.hosts, own.state, own.state_version);
         if self.only_notes() {

@@ -7,7 +7,7 @@ use std::fmt;
 use smart_default::SmartDefault;
 
 use super::Plan;
-use crate::model::{ZnodePath, counted};
+use crate::model::ZnodePath;
 
 /// Losses of one top-level znode that always pass, whatever part of it they are: small trees change as a whole.
 pub const ROOT_LOSSES_FREE: usize = 20;
@@ -110,13 +110,23 @@ impl fmt::Display for OverBudget {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let exceeded = |(_, lost, all): &&(Box<str>, usize, usize)| !self.budget.covers(*lost, *all);
         let Some((root, lost, all)) = self.roots.iter().find(exceeded) else {
-            let planned = counted(self.planned, "znode");
-            return write!(formatter, "the plan deletes {planned}; the limit is {}", self.budget.znodes_max);
+            let (planned, limit) = (self.planned, self.budget.znodes_max);
+            let plural = if planned == 1 { "" } else { "s" };
+            return write!(
+                formatter,
+                "the plan deletes {planned} znode{plural}; the limit is {limit}"
+            );
         };
         let (root, percent) = (shown(root), percent(*lost, *all));
         match self.lost {
-            Lost::Znodes => write!(formatter, "the plan deletes {percent}% of {root} ({lost} of {all} znodes)"),
-            Lost::Properties => write!(formatter, "the plan removes {percent}% of the properties in {root} ({lost} of {all})"),
+            Lost::Znodes => write!(
+                formatter,
+                "the plan deletes {percent}% of {root} ({lost} of {all} znodes)"
+            ),
+            Lost::Properties => write!(
+                formatter,
+                "the plan removes {percent}% of the properties in {root} ({lost} of {all})"
+            ),
         }?;
         write!(formatter, "; the limit is {}%", self.budget.percent_max)
     }

@@ -68,11 +68,15 @@ pub fn accepted(found: &CheckOutcome) -> String {
     );
     match found.unasked {
         0 => format!("{asked}."),
-        1 => format!("{asked}; for 1 more, which depends on an earlier transaction, only the ACLs were \
-             checked."),
+        1 => format!(
+            "{asked}; for 1 more, which depends on an earlier transaction, only the ACLs were \
+             checked."
+        ),
         more => {
-            format!("{asked}; for {more} more, which depend on earlier transactions, only the ACLs \
-                 were checked.")
+            format!(
+                "{asked}; for {more} more, which depend on earlier transactions, only the ACLs \
+                 were checked."
+            )
         }
     }
 }

@@ -290,7 +290,9 @@ fn sentence(known: &Known, state: Condition) -> String {
             format!("{} Newer commits may be missing: {reason}.", cluster.status)
         }
         (Condition::Blocked, _, Some(reason)) => format!("{target} is not deployed: {reason}."),
-        (Condition::Stalled, _, Some(reason)) => format!("No successful reconciliation for ten minutes: {reason}."),
+        (Condition::Stalled, _, Some(reason)) => {
+            format!("No successful reconciliation for ten minutes: {reason}.")
+        }
         (Condition::Pending, _, Some(reason)) => format!("{target} is not deployed yet: {reason}."),
         (Condition::Pending, ..) if known.look.is_none() => format!("{target} is not deployed yet."),
         (Condition::Pending, _, None) => format!("{target} is planned and waiting for a sync."),
@@ -315,7 +317,10 @@ fn sentence(known: &Known, state: Condition) -> String {
         },
         (Condition::Standby, Some(cluster), _) => {
             let leader = known.leader.as_deref().unwrap_or("another replica");
-            format!("{} This replica is on standby; the leader is {leader}.", cluster.status)
+            format!(
+                "{} This replica is on standby; the leader is {leader}.",
+                cluster.status
+            )
         }
         (_, Some(cluster), _) => cluster.status.clone(),
         (_, None, _) => "The daemon is starting.".to_owned(),

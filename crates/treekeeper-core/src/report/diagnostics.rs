@@ -48,7 +48,7 @@ pub fn reports<'a>(
 /// Returns every diagnostic with its place in the file, and their number; `then` ends the last line.
 pub fn lines(found: &[Diagnostic], secrets: &[String], then: &str) -> Vec<Line> {
     let count = counted(found.len(), "error");
-    let sum = Line::error(format!("the tree files have {count}{then}"));
+    let sum = Line::error(format!("found {count} in the files{then}"));
     places(found, secrets).into_iter().chain([sum]).collect()
 }
 

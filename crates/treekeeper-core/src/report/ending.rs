@@ -243,8 +243,10 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
     let znodes = counted(backup.znodes, "znode");
     Some(Line::Text(match backup.number {
         Some(number) => {
-            format!("Saved {znodes} in backup {number}; `treekeeper restore {number}` restores the \
-                 data.")
+            format!(
+                "Saved {znodes} in backup {number}; `treekeeper restore {number}` restores the \
+                 data."
+            )
         }
         None => format!("note: {znodes} would be backed up first, because the data is not in git"),
     }))

@@ -436,7 +436,7 @@ mod tests {
         hosts[0].error = Some("exit code 3".to_owned());
         insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
         0 of 2 hosts converged, 1 missing.
-        Rollout: failed on the canary web-1; 1 other host won't deploy it.
+        Rollout: failed on the canary web-1; 1 other host will not deploy it.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-1  web   old      failed
@@ -446,7 +446,7 @@ mod tests {
         hosts[0] = host("web-1", "new", "done");
         insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
         1 of 2 hosts converged, 1 missing.
-        Rollout: the canaries run it, 1 other host may deploy it from 2026-01-02T04:05:00Z on.
+        Rollout: the canaries run it, 1 other host may deploy it from 2026-01-02T04:05:00Z.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-1  web   new      converged
@@ -462,7 +462,7 @@ mod tests {
         web-2  web   new      held, drained by ada@ops-1 at 2026-01-01T00:00:00Z
         ");
         insta::assert_snapshot!(said(&cluster(new, Vec::new())), @"
-        No host is there, 1 missing.
+        No host is online, 1 missing.
         Rollout: waiting for the canary web-1.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z

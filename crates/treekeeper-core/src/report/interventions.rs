@@ -18,8 +18,7 @@ use crate::operation::Failure;
 const HOSTS_LISTED_MAX: usize = 10;
 
 /// The text about a pause.
-const PAUSED: &str =
-    "Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper \
+const PAUSED: &str = "Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper \
      resume`.";
 
 /// An intervention, for programs.

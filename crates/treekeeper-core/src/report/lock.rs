@@ -202,7 +202,10 @@ fn sentence(queue: Queue, contenders: usize) -> String {
         0 => format!("The {word} lock is free."),
         1 => format!("The {word} lock is held."),
         2 => format!("The {word} lock is held, and 1 client is waiting."),
-        several => format!("The {word} lock is held, and {} clients are waiting.", several - 1),
+        several => format!(
+            "The {word} lock is held, and {} clients are waiting.",
+            several - 1
+        ),
     }
 }
 

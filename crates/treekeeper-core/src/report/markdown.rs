@@ -86,7 +86,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
 }
 
 fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &mut String) {
-    let what = format!("The tree files have {}.", counted(found.len(), "error"));
+    let what = format!("Found {} in the files.", counted(found.len(), "error"));
     out.push_str(&format!("**{what}**\n"));
     about(receipt, view, out);
     let mut fence = Bounded::default();
@@ -364,7 +364,10 @@ mod tests {
         let mut out = String::new();
         fence.end("diff", "`treekeeper plan`", &mut out);
         assert!(out.len() < FENCE_BYTES_MAX + 200, "{}", out.len());
-        let reported = format!("{} lines left out; `treekeeper plan` shows all.\n", 10_000 - kept);
+        let reported = format!(
+            "{} lines omitted; `treekeeper plan` shows everything.\n",
+            10_000 - kept
+        );
         assert!(out.ends_with(&reported), "{}", &out[out.len() - 100..]);
     }
 

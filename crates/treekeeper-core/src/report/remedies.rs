@@ -118,18 +118,25 @@ fn lifting(lift: &Lift, command: Command) -> String {
         (Lift::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
              configuration".to_owned(),
         (Lift::FirstSync(roots), _) => first_sync(roots, command),
-        (Lift::DeleteBudget(planned), Command::Edit | Command::Rollback) => {
-            format!("review the plan (`--dry-run`), then add `--allow-delete {planned}` to allow it \
-                 once")
+        (Lift::DeleteBudget(planned), _) => delete_budget(*planned, command),
+    }
+}
+
+fn delete_budget(planned: usize, command: Command) -> String {
+    let flag = format!("`--allow-delete {planned}`");
+    match command {
+        Command::Edit | Command::Rollback => {
+            format!("review the plan (`--dry-run`), then add {flag} to allow it once")
         }
-        (Lift::DeleteBudget(planned), Command::Plan | Command::Apply | Command::Serve) => {
-            format!("if this is intended, add `--allow-delete {planned}` to `{typed}` to allow it \
-                 once")
+        Command::Plan | Command::Apply | Command::Serve => {
+            format!(
+                "if this is intended, add {flag} to `{}` to allow it once",
+                command.typed()
+            )
         }
-        (Lift::DeleteBudget(planned), Command::Sync) => format!(
-            "review the plan (the same command with `--dry-run`), then add `--allow-delete \
-             {planned}` to allow it once"
-        ),
+        Command::Sync => {
+            format!("review the plan (the same command with `--dry-run`), then add {flag} to allow it once")
+        }
     }
 }
 
@@ -156,8 +163,10 @@ fn first_sync(roots: &[ZnodePath], command: Command) -> String {
             )
         }
     };
-    format!("define the znodes to keep in a tree file, or list them in `protect` of [delete]; to \
-         delete the rest: {how}")
+    format!(
+        "define the znodes to keep in a tree file, or list them in `protect` of [delete]; to \
+         delete the rest: {how}"
+    )
 }
 
 fn stopped(command: Command) -> &'static str {
@@ -257,7 +266,9 @@ fn looking(look: &Look) -> String {
 
 fn of_candidate(step: &Candidate, command: Command) -> String {
     match step {
-        Candidate::Await if command == Command::Serve => "the holder is still working; `serve` retries automatically",
+        Candidate::Await if command == Command::Serve => {
+            "the holder is still working; `serve` retries automatically"
+        }
         Candidate::AwaitOrBreak(path) if command == Command::Serve => {
             return of_candidate(&Candidate::Break(path.clone()), command);
         }
@@ -280,14 +291,18 @@ fn of_candidate(step: &Candidate, command: Command) -> String {
             );
         }
         Candidate::List => "`treekeeper lock show` lists them",
-        Candidate::ListOthers => "it may have been released; `treekeeper lock show` lists the current entries",
+        Candidate::ListOthers => {
+            "it may have been released; `treekeeper lock show` lists the current entries"
+        }
         Candidate::NameWhole => "pass its full path, as printed by `treekeeper lock show`",
         Candidate::LookNow => "`treekeeper lock show` shows its current state",
         Candidate::LookAgain => "run `treekeeper lock show` again",
         Candidate::DeleteChildren(path) => {
             let path = printable(path);
-            return format!("inspect them with `zkCli.sh ls {path}`, then remove them with `zkCli.sh \
-                 deleteall {path}`");
+            return format!(
+                "inspect them with `zkCli.sh ls {path}`, then remove them with `zkCli.sh \
+                 deleteall {path}`"
+            );
         }
     }
     .to_owned()
@@ -313,9 +328,7 @@ fn of_file(step: &FileStep) -> &'static str {
             "a saved plan can only be applied unmodified; create a new one with `treekeeper \
              plan --out FILE`"
         }
-        FileStep::SavePlanElsewhere => {
-            "choose a file in a writable directory: `treekeeper plan --out FILE`"
-        }
+        FileStep::SavePlanElsewhere => "choose a file in a writable directory: `treekeeper plan --out FILE`",
         FileStep::TakeSnapshot => "create one with `treekeeper export --snapshot FILE`",
         FileStep::SaveSnapshotElsewhere => {
             "choose a file in a writable directory: `treekeeper export --snapshot FILE`"
@@ -325,17 +338,15 @@ fn of_file(step: &FileStep) -> &'static str {
 
 fn fixing(fix: &Fix) -> &'static str {
     match fix {
-        Fix::Access => "grant the permission to treekeeper's identity, or configure an identity that has \
-             it in [auth]",
-        Fix::Quota => {
-            "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it"
+        Fix::Access => {
+            "grant the permission to treekeeper's identity, or configure an identity that has \
+             it in [auth]"
         }
+        Fix::Quota => "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it",
         Fix::Acl => "check `acl` in [auth]: the server does not recognize one of its schemes or ids",
         Fix::Znode => "create it first, or correct the path",
         Fix::Value => "make the value smaller",
-        Fix::ClusterVersion => {
-            "run `treekeeper resume VERSION` with the commit that the hosts run"
-        }
+        Fix::ClusterVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
         Fix::HostsNode => "inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`",
         Fix::Unread => {
             "grant read permission to treekeeper's identity, or add the znode to `ignore` in \

@@ -277,9 +277,8 @@ impl StatusReport {
         let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
         for (is_gone, name) in [(is_roots_gone, "roots"), (cluster.is_history_gone, "history")] {
             lines.extend(
-                is_gone.then(|| {
-                    format!("{name:<10}/treekeeper/{name} is missing; the next sync recreates it")
-                }),
+                is_gone
+                    .then(|| format!("{name:<10}/treekeeper/{name} is missing; the next sync recreates it")),
             );
         }
         if cluster.deployed().is_some() {

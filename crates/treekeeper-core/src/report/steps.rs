@@ -22,9 +22,7 @@ pub fn step(request: &Request) -> String {
         }
         Request::ReadFiles { revision, .. } => format!("reads the tree files of {revision:.12}"),
         Request::Prepare { .. } => "creates any missing znodes that a sync needs".to_owned(),
-        Request::AcquireLock(..) => {
-            "acquires the cluster lock, then rereads the cluster".to_owned()
-        }
+        Request::AcquireLock(..) => "acquires the cluster lock, then rereads the cluster".to_owned(),
         Request::Observe(scope) => observe(scope),
         Request::Approve(_) => "runs the [[before_sync]] commands on the plan".to_owned(),
         Request::ReadStore(_) => "lists the backups, and reads the ACLs of the znodes to back up".to_owned(),

@@ -134,8 +134,10 @@ pub fn notes(receipt: &Receipt) -> Vec<Line> {
 fn not_compared(receipt: &Receipt) -> Option<String> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
-        format!("Already at {revision:.12}. The live tree was not compared; use `treekeeper diff` \
-             or --repair.")
+        format!(
+            "Already at {revision:.12}. The live tree was not compared; use `treekeeper diff` \
+             or --repair."
+        )
     })
 }
 

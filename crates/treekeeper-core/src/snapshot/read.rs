@@ -41,8 +41,8 @@ impl Snapshot {
             found => return Err(SnapshotError::Schema { found }),
         };
         let secrets = Fields::new(top.get("secrets")?, "secrets")?;
-        let key =
-            HashKey::parse(&secrets.text("key")?).ok_or_else(|| secrets.fault("key", "it is not a valid key"))?;
+        let key = HashKey::parse(&secrets.text("key")?)
+            .ok_or_else(|| secrets.fault("key", "it is not a valid key"))?;
         Ok(Snapshot {
             taken: top.text("taken")?,
             by: top.text("by")?,

@@ -170,7 +170,7 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
     it is not valid JSON, or is truncated
     it is not a treekeeper snapshot
     its schema is 3, but this release reads 1 to 2
-    key of secrets: it is no key
+    key of secrets: it is not a valid key
     others of the file: not every item is a string
     a host: it is not an object
     state of the file: this release does not support its value

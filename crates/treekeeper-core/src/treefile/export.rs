@@ -76,7 +76,8 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
 
 fn unread(tree: &LiveTree, start: NodeId) -> Vec<(NodeId, String)> {
     let ids = tree.unread_from(start);
-    ids.map(|id| (id, "its ACL does not allow reading it".to_owned())).collect()
+    ids.map(|id| (id, "its ACL does not allow reading it".to_owned()))
+        .collect()
 }
 
 fn left_out(tree: &LiveTree, id: NodeId, reason: String) -> LeftOut {
@@ -111,12 +112,7 @@ fn proved(
     } = printed;
     let values = values.into_files();
     if !misread.is_empty() {
-        let reason = |id| {
-            (
-                id,
-                "its name cannot be written in a tree file".to_owned(),
-            )
-        };
+        let reason = |id| (id, "its name cannot be written in a tree file".to_owned());
         let found = misread.into_iter().map(reason).collect();
         return Proof { text, values, found };
     }
@@ -137,8 +133,12 @@ fn proved(
             let said = diagnostic.said(&[]);
             let text = std::str::from_utf8(&source.bytes).unwrap_or_default();
             let reason = match text.lines().nth(line).and_then(|line| read_back(line.trim())) {
-                Some(Line::Property { name, .. }) => format!("its property {name} cannot be written in a tree file: {said}"),
-                Some(Line::Unrecognized) => "one of its property names cannot be written in a tree file".to_owned(),
+                Some(Line::Property { name, .. }) => {
+                    format!("its property {name} cannot be written in a tree file: {said}")
+                }
+                Some(Line::Unrecognized) => {
+                    "one of its property names cannot be written in a tree file".to_owned()
+                }
                 _ => said.into_owned(),
             };
             (*id.unwrap_or(&tree.root()), reason)

@@ -104,11 +104,11 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
     let text = expression::text(&literal[..length])?;
     let path = text.to_str_lossy();
     if leads_outside(&path) {
-        let message = format!(
-            "{} is outside the directory of this tree file",
-            printable(&path)
-        );
-        return Err(fault(message, "use a path in or below the directory of the tree file"));
+        let message = format!("{} is outside the directory of this tree file", printable(&path));
+        return Err(fault(
+            message,
+            "use a path in or below the directory of the tree file",
+        ));
     }
     if spelled(&path) == "." || path.chars().any(char::is_control) {
         return Err(fault(

@@ -158,7 +158,12 @@ impl<'a> Report<'a> {
                 indents.join(" or ")
             ),
         };
-        self.helped(Code::INDENT, span, "the indentation matches no earlier line", help);
+        self.helped(
+            Code::INDENT,
+            span,
+            "the indentation matches no earlier line",
+            help,
+        );
     }
 
     pub(super) fn under_property(&mut self, span: Range<usize>) {
@@ -314,9 +319,10 @@ impl<'a> Report<'a> {
                 );
             }
             EncodeError::NotUtf8 { key } => {
-                let message =
-                    format!("the byte string in {key} is not UTF-8, so it must be the znode's only \
-                         value");
+                let message = format!(
+                    "the byte string in {key} is not UTF-8, so it must be the znode's only \
+                         value"
+                );
                 let help = "remove the other properties, or write text";
                 self.helped(Code::BYTES_BESIDE_PROPERTIES, span, message, help);
             }

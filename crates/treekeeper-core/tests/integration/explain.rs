@@ -259,7 +259,7 @@ fn every_refusal_is_explained_in_its_own_words() {
         },
         Blocker::Vetoed {
             program: "/usr/local/bin/check-plan".to_owned(),
-            how: "ended with exit status: 1".to_owned(),
+            how: "failed with exit status: 1".to_owned(),
             output: Vec::new(),
         },
         Blocker::Stopped {

@@ -136,10 +136,10 @@ impl Machine for Host<'_> {
         let Note::Info(text) = note else { return };
         for (said, counted) in [
             ("the canary", "agent: waited for a canary"),
-            ("as many hosts", "agent: waited for a slot"),
-            ("another host is first", "agent: waited in a queue"),
+            ("limit of parallel deploys", "agent: waited for a slot"),
+            ("waiting in the deploy queue", "agent: waited in a queue"),
             ("the same lock", "agent: waited for a lock without a session"),
-            ("another agent of this name", "agent: waited for its twin"),
+            ("another agent with this name", "agent: waited for its twin"),
             ("deployed", "agent: deployed"),
         ] {
             if text.contains(said) {

@@ -70,7 +70,7 @@ impl Checker {
             false => SYNC_MAX + reported.lock_wait,
         };
         let gave_up = text.contains("did not answer within the limit") && spent < reported.request_timeout;
-        let is_overtaken = text.contains("plans were overtaken") && overtaken < 5;
+        let is_overtaken = text.contains("plans hit a conflict") && overtaken < 5;
         let faults = [
             (text.contains(CANARY), "I11", "showed a secret"),
             (
@@ -130,7 +130,7 @@ impl Checker {
         let is_reported = match &words {
             Some(words) => text.contains(words),
             // Another sync may have taken over without this one noticing.
-            None => self.records[operation.0].is_superseded || !text.contains("batches are in the tree"),
+            None => self.records[operation.0].is_superseded || !text.contains("batches were applied"),
         };
         let claims_nothing =
             text.contains("nothing was written") || text.contains("before anything was written");

@@ -208,7 +208,9 @@ impl Machine for Agent {
             }
             Ending::Failed(_) | Ending::Unknown(_) if session.is_over() => return false,
             Ending::Failed(failure) => tracing::warn!(target: NOTE, "cannot raise ALL STOP: {failure}"),
-            Ending::Unknown(doubt) => tracing::warn!(target: NOTE, "ALL STOP may not have been raised: {doubt}"),
+            Ending::Unknown(doubt) => {
+                tracing::warn!(target: NOTE, "ALL STOP may not have been raised: {doubt}")
+            }
             // The hosts should run something else by now.
             _ => {}
         }

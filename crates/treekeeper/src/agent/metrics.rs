@@ -46,7 +46,11 @@ impl Metrics {
         let mut registry = Registry::with_prefix("treekeeper_agent");
         let (deploys, deploying, seconds) = (Family::default(), Gauge::default(), Gauge::default());
         registry.register("deploys", "Deploys by outcome", Family::clone(&deploys));
-        registry.register("deploying", "Whether a deploy is running", Gauge::clone(&deploying));
+        registry.register(
+            "deploying",
+            "Whether a deploy is running",
+            Gauge::clone(&deploying),
+        );
         let took = "Duration of the last deploy, including retries";
         registry.register("last_deploy_seconds", took, Gauge::clone(&seconds));
         Metrics {

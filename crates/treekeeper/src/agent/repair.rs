@@ -167,8 +167,5 @@ pub fn wrong_file(settings: &AgentSettings) -> Option<String> {
     let wrong = files
         .iter()
         .find(|file| file.differs() && !(file.settings.path.is_file() && error(&file.settings).is_some()))?;
-    Some(format!(
-        "{} was modified",
-        wrong.settings.name()
-    ))
+    Some(format!("{} was modified", wrong.settings.name()))
 }

@@ -47,11 +47,20 @@ impl FileSettings {
         match (keys.format, &keys.template) {
             (Some(FormatKey::Template), None) => return Err(wrong("has no `template`".to_owned())),
             (None | Some(FormatKey::Template), _) | (_, None) => {}
-            _ => return Err(wrong("has a `template`, but its format does not use one".to_owned())),
+            _ => {
+                return Err(wrong(
+                    "has a `template`, but its format does not use one".to_owned(),
+                ));
+            }
         }
         let mode = |text: &String| {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
-            mode.ok_or_else(|| wrong(format!("has the mode {}, not an octal mode such as \"0640\"", quoted(text))))
+            mode.ok_or_else(|| {
+                wrong(format!(
+                    "has the mode {}, not an octal mode such as \"0640\"",
+                    quoted(text)
+                ))
+            })
         };
         Ok(FileSettings {
             path: keys.path.clone(),

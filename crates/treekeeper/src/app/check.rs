@@ -43,8 +43,10 @@ pub fn check(overrides: &Overrides) -> ConfigCheck {
 
 fn ignored(name: &str) -> String {
     let name = printable(name);
-    format!("the environment variable {name} matches no key: `treekeeper config example` lists the \
-         keys")
+    format!(
+        "the environment variable {name} matches no key: `treekeeper config example` lists the \
+         keys"
+    )
 }
 
 /// Returns what is wrong with each part; a part that is not configured is none.

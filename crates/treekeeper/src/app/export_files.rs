@@ -99,10 +99,14 @@ pub fn path_below(path: &Path, directory: &Path) -> Option<String> {
 /// Files outside of it, and znodes that can't be mounted.
 pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, Problem> {
     let from = &path_below(files, Path::new("")).ok_or_else(|| {
-        Problem::usage("--mount writes treekeeper.toml in the working directory, so the files must be \
-             below it")
-            .with_hint("run the command in the directory of the tree files, and export into a \
-                 subdirectory")
+        Problem::usage(
+            "--mount writes treekeeper.toml in the working directory, so the files must be \
+             below it",
+        )
+        .with_hint(
+            "run the command in the directory of the tree files, and export into a \
+                 subdirectory",
+        )
     })?;
     let text = declaration(at, from, layout);
     let mount: Mount =

@@ -9,7 +9,7 @@ use treekeeper_core::model::backup::PartName;
 use treekeeper_core::model::history::Recorded;
 use treekeeper_core::model::remedy::Look;
 use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::KnownCommits;
+use treekeeper_core::operation::{Depth, KnownCommits};
 use treekeeper_core::plan::{Plan, between};
 use treekeeper_core::report::history::{HistoryReport, KnownDeployment, SavedZnode};
 
@@ -23,6 +23,8 @@ use crate::zk::{self, Session, ZkError};
 /// NoAuth, a lost session.
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     let (recorded, stored) = tokio::try_join!(recorded(session), stored(session))?;
+    // The history is readable even if the hosts are not.
+    let cluster = zk::read_cluster(session, Depth::Hosts).await.ok();
     let mut older: BTreeSet<u64> = stored
         .iter()
         .filter(|it| !it.is_data)
@@ -31,7 +33,7 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
     Ok(HistoryReport {
         older_backups: older.into_iter().collect(),
-        ..HistoryReport::of(&recorded)
+        ..HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()))
     })
 }
 
@@ -67,9 +69,11 @@ pub struct Chosen {
 /// No entry of that number that can be read; NoAuth, a lost session.
 pub async fn chosen(session: &Session, number: u64) -> Result<Chosen, Problem> {
     let mut chosen = choose(&recorded(session).await?, number).ok_or_else(|| {
-        Problem::absent(format!("deployment {number} is not in the history, or cannot be read"))
-            .with_code(Code::NO_WAY_BACK)
-            .with_remedy(Look::History)
+        Problem::absent(format!(
+            "deployment {number} is not in the history, or cannot be read"
+        ))
+        .with_code(Code::NO_WAY_BACK)
+        .with_remedy(Look::History)
     })?;
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();

@@ -27,7 +27,9 @@ const VERSIONS_MAX: usize = 10;
 pub(super) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem> {
     let gate = keys.gate;
     let only = |key: &str, word: &str| {
-        Problem::configuration(format!("{key} in [hosts] has no effect without gate = \"{word}\""))
+        Problem::configuration(format!(
+            "{key} in [hosts] has no effect without gate = \"{word}\""
+        ))
     };
     if gate != GateKey::Seen && keys.missing_after.is_some() {
         return Err(only("missing_after", "seen"));
@@ -137,7 +139,10 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
 pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     check(host)?;
     if is_there(session, host).await? {
-        let message = format!("host {} is online, and would be added to the roster again", quoted(host));
+        let message = format!(
+            "host {} is online, and would be added to the roster again",
+            quoted(host)
+        );
         return Err(Problem::error(message).with_hint("stop its agent first"));
     }
     // Nobody has to wait for a deploy of it.
@@ -180,7 +185,8 @@ pub(super) fn check_host(name: &str) -> Result<(), PathError> {
 }
 
 fn check(host: &str) -> Result<(), Problem> {
-    check_host(host).map_err(|error| Problem::usage(format!("{} is not a valid host name: {error}", quoted(host))))
+    check_host(host)
+        .map_err(|error| Problem::usage(format!("{} is not a valid host name: {error}", quoted(host))))
 }
 
 fn unknown(host: &str) -> Problem {

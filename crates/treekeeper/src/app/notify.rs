@@ -121,9 +121,7 @@ fn name(keys: &NotifyKeys, way: &Way, number: usize) -> Result<String, Problem> 
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     match !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_plain) {
         true => Ok(name),
-        false => Err(wrong(
-            "needs a name of 1 to 40 letters, digits, dots and dashes",
-        )),
+        false => Err(wrong("needs a name of 1 to 40 letters, digits, dots and dashes")),
     }
 }
 
@@ -161,9 +159,10 @@ fn private(what: &str, address: &Address) -> Result<(), Problem> {
 /// Reads the key that requests are signed with: text, or base64 after `whsec_`.
 fn signing_key(place: Option<&SecretPlace>) -> Result<Vec<u8>, Problem> {
     let Some(place) = place else {
-        return Err(wrong("with url needs a secret to sign its requests")
-            .with_hint("generate one with `echo whsec_$(openssl rand -base64 32)`, and set secret = { \
-                 file = \"/etc/treekeeper/notify\" }"));
+        return Err(wrong("with url needs a secret to sign its requests").with_hint(
+            "generate one with `echo whsec_$(openssl rand -base64 32)`, and set secret = { \
+                 file = \"/etc/treekeeper/notify\" }",
+        ));
     };
     let text = place.read("secret of [[notify]]")?;
     let key = match text.strip_prefix("whsec_") {
@@ -197,7 +196,9 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
         wrong("needs a token").with_hint("token = { file = \"/etc/treekeeper/forge-token\" }")
     })?;
     let path = keys.repository.clone().or_else(|| repository.server_path());
-    let path = path.ok_or_else(|| wrong("needs a repository such as owner/name, because git.url does not contain one"))?;
+    let path = path.ok_or_else(|| {
+        wrong("needs a repository such as owner/name, because git.url does not contain one")
+    })?;
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte);
     if !path.contains('/') || !path.bytes().all(is_plain) || path.split('/').any(|name| name == "..") {
         return Err(wrong(
@@ -273,7 +274,7 @@ mod tests {
         insta::assert_snapshot!(refused("[[notify]]\nname = 'a'", ""), @"[[notify]] needs one of command, url and slack");
         insta::assert_snapshot!(refused(post, ""), @"[[notify]] with url needs a secret to sign its requests");
         insta::assert_snapshot!(refused(&format!("{post}secret = FILE"), "canary"), @"[[notify]] has a secret of 6 bytes, but at least 16 are required");
-        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack of [[notify]] can't be used: expected an address such as https://HOST/PATH");
+        insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "canary"), @"slack of [[notify]] is invalid: expected an address such as https://HOST/PATH");
         insta::assert_snapshot!(refused("[[notify]]\nslack = FILE", "http://a/canary"), @"slack of [[notify]]: a secret would be sent to http://a unencrypted; use https");
         insta::assert_snapshot!(refused("[commit_status]\nforge = 'gitea'\ntoken = FILE", "canary"), @"[commit_status] needs the url of the forge");
         insta::assert_snapshot!(refused("[commit_status]\nforge = 'github'", ""), @"[commit_status] needs a token");

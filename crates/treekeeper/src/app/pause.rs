@@ -86,7 +86,9 @@ pub async fn update(session: &Session, change: impl Fn(&Pauses) -> Pauses) -> Re
         };
         let pauses = change(&kept);
         if pauses.len() > PAUSES_MAX {
-            return Err(Problem::refused(format!("the limit of {PAUSES_MAX} pauses is reached")));
+            return Err(Problem::refused(format!(
+                "the limit of {PAUSES_MAX} pauses is reached"
+            )));
         }
         if write_own(session, PAUSES_PATH, &pauses.to_bytes(), version).await? {
             return Ok(kept);
@@ -141,6 +143,6 @@ mod tests {
         assert_eq!(read("2h").unwrap(), "1970-01-01T02:00:00Z");
         assert_eq!(read("2026-01-02T18:00Z").unwrap(), "2026-01-02T18:00:00Z");
         assert_eq!(read("2026-01-02T18:00:00+02:00").unwrap(), "2026-01-02T16:00:00Z");
-        insta::assert_snapshot!(read("tomorrow").unwrap_err(), @r#""tomorrow" is no time"#);
+        insta::assert_snapshot!(read("tomorrow").unwrap_err(), @r#""tomorrow" is not a valid time"#);
     }
 }

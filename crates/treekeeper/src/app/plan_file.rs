@@ -107,10 +107,10 @@ pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> 
         printable(theirs),
         printable(ours)
     );
-    Err(Problem::error(made_for)
-        .with_code(Code::PLAN_FILE)
-        .with_hint("pass the plan's servers with `--zookeeper`, or create a new plan with `treekeeper \
-             plan --out FILE`"))
+    Err(Problem::error(made_for).with_code(Code::PLAN_FILE).with_hint(
+        "pass the plan's servers with `--zookeeper`, or create a new plan with `treekeeper \
+             plan --out FILE`",
+    ))
 }
 
 fn shown(file: &Path) -> String {

@@ -205,7 +205,8 @@ pub(super) fn ownership(keys: &OwnershipKeys) -> Result<Ownership, Problem> {
     let rules =
         Ownership::check_size(keys.ignore.len() + keys.create_only.len()).and_then(|()| rules.collect());
     rules.map(Ownership::new).map_err(|message| {
-        Problem::error(format!("the machine configuration: {}", printable(&message))).with_code(Code::CONFIGURATION)
+        Problem::error(format!("the machine configuration: {}", printable(&message)))
+            .with_code(Code::CONFIGURATION)
     })
 }
 
@@ -213,7 +214,8 @@ pub(super) fn ownership(keys: &OwnershipKeys) -> Result<Ownership, Problem> {
 fn roots(key: &str, roots: &[String]) -> Result<Vec<ZnodePath>, Problem> {
     let root = |text: &String| {
         managed_root(text).map_err(|problem| {
-            Problem::error(format!("the machine configuration: {key}: {problem}")).with_code(Code::CONFIGURATION)
+            Problem::error(format!("the machine configuration: {key}: {problem}"))
+                .with_code(Code::CONFIGURATION)
         })
     };
     roots.iter().map(root).collect()

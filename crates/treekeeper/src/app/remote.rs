@@ -32,7 +32,8 @@ const SILENT_MAX: Duration = Duration::from_secs(60);
 const ABSENT_MAX: Duration = Duration::from_secs(10);
 
 /// Where people have the token.
-const TOKEN_HINT: &str = "pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new` creates one";
+const TOKEN_HINT: &str =
+    "pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new` creates one";
 
 /// Who is asked, and as whom.
 pub struct RemoteOptions {
@@ -179,11 +180,7 @@ impl Remote {
     }
 
     fn strange(&self, error: serde_json::Error) -> Problem {
-        Problem::error(format!(
-            "{} does not look like treekeeper serve",
-            self.address
-        ))
-        .with_cause(error)
+        Problem::error(format!("{} does not look like treekeeper serve", self.address)).with_cause(error)
     }
 
     fn refused(&self, reply: &Response<Bytes>) -> Problem {

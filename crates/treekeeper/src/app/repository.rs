@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use treekeeper_core::model::Revision;
+use treekeeper_core::model::utc;
+use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
 
 use super::memory::Memory;
@@ -89,6 +91,7 @@ impl Repository {
             let report = CommitReport {
                 author: escape(&found.author),
                 subject: escape(&found.subject),
+                date: Timestamp::from_second(found.seconds).map(utc).unwrap_or_default(),
                 signer: found.signer.map(|signer| escape(&signer)),
                 page: commit_page(&self.options.url.to_string(), found.commit.as_str()),
             };

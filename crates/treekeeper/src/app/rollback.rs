@@ -48,7 +48,8 @@ pub async fn deployed_before(session: &Session, steps: usize) -> Result<Earlier,
     let (cluster, recorded) = (cluster?, recorded?);
     let Some(deployed) = cluster.deployed() else {
         return Err(
-            Problem::absent("nothing has been deployed yet, so there is nothing to roll back to").with_code(Code::NO_WAY_BACK),
+            Problem::absent("nothing has been deployed yet, so there is nothing to roll back to")
+                .with_code(Code::NO_WAY_BACK),
         );
     };
     let entries: Vec<_> = recorded

@@ -150,9 +150,9 @@ impl Settings {
     /// Returns the configured node of the hosts.
     fn hosts(&self) -> Result<Option<HostsPath>, Problem> {
         let path = self.config.hosts.path.as_deref();
-        path.map(HostsPath::parse).transpose().map_err(|wrong| {
-            Problem::configuration(format!("path in [hosts] is invalid: {wrong}"))
-        })
+        path.map(HostsPath::parse)
+            .transpose()
+            .map_err(|wrong| Problem::configuration(format!("path in [hosts] is invalid: {wrong}")))
     }
 
     /// Returns whether credentials may be sent in the clear to other machines.
@@ -430,8 +430,10 @@ fn tls_files(keys: &TlsKeys) -> Result<TlsFiles, Problem> {
 fn system_authorities() -> Result<String, Problem> {
     let lacking = || {
         Problem::configuration("[auth.tls] has no `ca`, and the system has no certificate authorities")
-            .with_hint("set the CA that signed the servers' certificates: ca = \
-                 \"/etc/ssl/zookeeper-ca.pem\"")
+            .with_hint(
+                "set the CA that signed the servers' certificates: ca = \
+                 \"/etc/ssl/zookeeper-ca.pem\"",
+            )
     };
     config::read_text(&openssl_probe::probe().cert_file.ok_or_else(lacking)?)
 }

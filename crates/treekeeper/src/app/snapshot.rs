@@ -67,9 +67,11 @@ pub async fn take(session: &Session, besides: &ZnodePath, taker: &Taker<'_>) -> 
             return Ok(Snapshot::new(taken, by, redaction, cluster, others, live));
         }
     }
-    Err(Problem::error("syncs kept changing the tree while it was being read")
-        .with_code(Code::PLAN_STALE)
-        .with_remedy(Again::BetweenSyncs))
+    Err(
+        Problem::error("syncs kept changing the tree while it was being read")
+            .with_code(Code::PLAN_STALE)
+            .with_remedy(Again::BetweenSyncs),
+    )
 }
 
 /// Returns the top-level znodes that are or were managed, and the one of `besides`.

@@ -105,7 +105,9 @@ impl Reason {
                 block_on_to_the_end(async |_| audit::record_at(&connection, &entry).await)
             };
             if let (Err(problem), Exit::Done) = (record(), conclusion.exit) {
-                say::warning(&format!("the action succeeded, but could not be recorded in the audit log: {problem}"));
+                say::warning(&format!(
+                    "the action succeeded, but could not be recorded in the audit log: {problem}"
+                ));
             }
         }
         let (Ended::Recorded(Conclusion { exit, .. }) | Ended::Unrecorded(exit)) = ended?;

@@ -181,8 +181,8 @@ mod tests {
         progress.advance(250_000);
         let line = show();
         let (start, rest) = line.split_once("about ").expect("an estimate");
-        assert_eq!(start, "applying changes: 250,000 of 1,000,000 (25 %), ");
-        assert!(rest.ends_with(" left of this"), "{rest}");
+        assert_eq!(start, "applying changes: 250,000 of 1,000,000 (25%), ");
+        assert!(rest.ends_with(" left"), "{rest}");
         progress.begin("reading znodes", Amount::Unknown);
         progress.advance(12_345);
         assert!(show().starts_with("reading znodes: 12,345 in "));

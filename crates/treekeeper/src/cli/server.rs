@@ -305,9 +305,8 @@ fn until_interrupted<T>(request: impl Future<Output = Result<T, Problem>>) -> Re
 }
 
 fn parsed<T: serde::de::DeserializeOwned>(report: Value) -> Result<T, Problem> {
-    serde_json::from_value(report).map_err(|error| {
-        Problem::error("this release cannot parse the daemon's response").with_cause(error)
-    })
+    serde_json::from_value(report)
+        .map_err(|error| Problem::error("this release cannot parse the daemon's response").with_cause(error))
 }
 
 /// Returns why there is no plan.

@@ -124,7 +124,9 @@ impl Handle {
         let carried_out = async {
             let sent = self.orders.send(asked).await;
             sent.map_err(|_| Problem::error("the daemon is shutting down"))?;
-            answered.await.map_err(|_| unconfirmed("before the daemon shut down"))
+            answered
+                .await
+                .map_err(|_| unconfirmed("before the daemon shut down"))
         };
         let in_time = tokio::time::timeout(ANSWERED_WITHIN, carried_out).await;
         let late = |_| Err(unconfirmed(&format!("within {} s", ANSWERED_WITHIN.as_secs())));

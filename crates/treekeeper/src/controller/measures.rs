@@ -230,21 +230,13 @@ impl Measures {
             "Duration of syncs that write",
             self.sync_seconds.clone(),
         );
-        registry.register(
-            "heals",
-            "Self-healing attempts, by outcome",
-            self.heals.clone(),
-        );
+        registry.register("heals", "Self-healing attempts, by outcome", self.heals.clone());
         registry.register(
             "notifications",
             "Notifications and commit statuses, by outcome",
             self.notifications.clone(),
         );
-        registry.register(
-            "git_fetch",
-            "Git fetches, by outcome",
-            self.fetches.clone(),
-        );
+        registry.register("git_fetch", "Git fetches, by outcome", self.fetches.clone());
         registry.register(
             "zookeeper_reconnects",
             "New ZooKeeper sessions that replaced a lost one",

@@ -47,9 +47,7 @@ impl Notice {
                 let text = format!("The tree has drifted: {}.", drift.counted());
                 Some(Note::new(ActivityKind::Drift, text))
             }
-            Notice::Compared(Drift::Known(_)) => {
-                Some(Note::new(ActivityKind::Drift, "The tree is in sync."))
-            }
+            Notice::Compared(Drift::Known(_)) => Some(Note::new(ActivityKind::Drift, "The tree is in sync.")),
             Notice::Compared(Drift::Unknown(_)) => None,
             Notice::Healed(receipt) => {
                 let mut note = looked(receipt, secrets)?;
@@ -65,8 +63,12 @@ impl Notice {
                 let text = format!("Another client keeps changing {paths} after every heal.");
                 Some(Note::new(ActivityKind::Heal, text))
             }
-            Notice::Elected(Role::Leader) => Some(Note::new(ActivityKind::Leader, "This replica is the leader.")),
-            Notice::Elected(Role::Standby) => Some(Note::new(ActivityKind::Leader, "Another replica is the leader.")),
+            Notice::Elected(Role::Leader) => {
+                Some(Note::new(ActivityKind::Leader, "This replica is the leader."))
+            }
+            Notice::Elected(Role::Standby) => {
+                Some(Note::new(ActivityKind::Leader, "Another replica is the leader."))
+            }
             Notice::Action(entry) if entry.is_pending() => Some(Note::of_action(entry)),
             // The journal has it with its outcome.
             Notice::Action(_) => None,

@@ -269,9 +269,7 @@ pub fn globs(texts: &[String]) -> Result<Vec<Glob>, String> {
 fn check_size(lengths: impl ExactSizeIterator<Item = usize>) -> Result<(), String> {
     let globs = lengths.len();
     if globs > GLOBS_MAX {
-        return Err(format!(
-            "{globs} globs in `protect`; the limit is {GLOBS_MAX}"
-        ));
+        return Err(format!("{globs} globs in `protect`; the limit is {GLOBS_MAX}"));
     }
     match lengths.sum::<usize>() {
         bytes if bytes > LIST_BYTES_MAX => Err(format!(

@@ -41,8 +41,7 @@ impl Mirror {
                 &path,
             ];
             let output = mirror.git(arguments, Input::Empty)?;
-            parse(&output)
-                .ok_or_else(|| mirror.damaged(format!("cannot blame line {line} of {revision}")))
+            parse(&output).ok_or_else(|| mirror.damaged(format!("cannot blame line {line} of {revision}")))
         })
     }
 

@@ -117,7 +117,7 @@ pub enum GitError {
         holder: Option<String>,
     },
     /// A file system operation failed.
-    #[error("couldn't {action} {}", shown(path))]
+    #[error("cannot {action} {}", shown(path))]
     Io {
         /// What was attempted, such as `read`.
         action: &'static str,
@@ -329,10 +329,8 @@ impl GitError {
                     .to_owned()
             }
             GitError::MirrorOccupied { path } => {
-                format!(
-                    "choose another directory with --tree-directory, or move {} elsewhere",
-                    shown(path)
-                )
+                let path = shown(path);
+                format!("choose another directory with --tree-directory, or move {path} elsewhere")
             }
             GitError::MirrorBusy { path, .. } => {
                 format!("find the process with: fuser {}.lock", shown(path))
@@ -344,14 +342,14 @@ impl GitError {
                 .to_owned(),
             GitError::LimitExceeded { limit, .. } => {
                 let setting = limit.setting()?;
-                format!("if you trust the repository, raise {setting} in [limits] of the machine \
-                     configuration")
+                format!(
+                    "if you trust the repository, raise {setting} in [limits] of the machine \
+                     configuration"
+                )
             }
             GitError::MirrorDamaged { path, .. } => {
-                format!(
-                    "check the disk; the mirror is safe to delete: rm -r {}",
-                    shown(path)
-                )
+                let path = shown(path);
+                format!("check the disk; the mirror is safe to delete: rm -r {path}")
             }
             GitError::RepositoryEmpty { .. } => {
                 "push a branch with tree files: git push origin main".to_owned()
@@ -378,7 +376,9 @@ impl GitError {
             } => {
                 format!("replace the link {path} with the file itself")
             }
-            GitError::NotAFile { path, .. } => format!("rename {path} so that it does not end in .zk or .zkx"),
+            GitError::NotAFile { path, .. } => {
+                format!("rename {path} so that it does not end in .zk or .zkx")
+            }
             GitError::FileNameNotUtf8 { .. } => "rename the file with git mv".to_owned(),
             GitError::FileTooLarge { .. } => {
                 "split the file, or raise file_bytes in [limits] of the machine configuration".to_owned()

@@ -30,6 +30,8 @@ pub struct Described {
     pub author: String,
     /// The first paragraph of the message, in one line.
     pub subject: String,
+    /// When it was committed, in seconds since 1970.
+    pub seconds: i64,
     /// Who signed it, if that was asked and can be verified.
     pub signer: Option<String>,
 }
@@ -159,8 +161,8 @@ impl Mirror {
     /// A git that can't be run, a damaged mirror.
     pub fn described(&self, commits: &[Revision]) -> Result<Vec<Described>, GitError> {
         let format = match commits.len() {
-            1 => "--format=%H%x00%an <%ae>%x00%s%x00%G?%x00%GS%x00",
-            _ => "--format=%H%x00%an <%ae>%x00%s%x00%x00%x00",
+            1 => "--format=%H%x00%an <%ae>%x00%s%x00%G?%x00%GS%x00%ct%x00",
+            _ => "--format=%H%x00%an <%ae>%x00%s%x00%x00%x00%ct%x00",
         };
         let arguments = LOG_ONE.into_iter().filter(|argument| *argument != "-1");
         let list = ["--no-walk=unsorted", "--ignore-missing", "--stdin", format];
@@ -170,11 +172,12 @@ impl Mirror {
             .split(|byte| *byte == 0)
             .map(|field| String::from_utf8_lossy(field).trim_start_matches('\n').to_owned())
             .collect();
-        let described = fields.chunks_exact(5).filter_map(|fields| {
+        let described = fields.chunks_exact(6).filter_map(|fields| {
             Some(Described {
                 commit: Revision::parse(&fields[0])?,
                 author: fields[1].clone(),
                 subject: fields[2].clone(),
+                seconds: fields[5].parse().unwrap_or_default(),
                 // Good, or good by a key whose owner is not certain.
                 signer: ["G", "U"]
                     .contains(&fields[3].as_str())

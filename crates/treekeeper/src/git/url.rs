@@ -348,7 +348,7 @@ mod tests {
         ] {
             let message = argument(text);
             assert!(message.starts_with("refused the git URL"), "{text}: {message}");
-            assert!(message.contains("allowed are ssh://"), "{text}: {message}");
+            assert!(message.contains("use ssh://"), "{text}: {message}");
             assert!(!message.contains("secret"), "{message}");
         }
     }

@@ -136,9 +136,7 @@ impl Client {
             Authorities::Pem(text) => match Certificate::from_pem_bundle(text.as_bytes()) {
                 Ok(all) if !all.is_empty() => builder.tls_certs_only(all),
                 _ => {
-                    return Err(HttpError::Setup(
-                        "the CA file contains no certificate".to_owned(),
-                    ));
+                    return Err(HttpError::Setup("the CA file contains no certificate".to_owned()));
                 }
             },
         };
@@ -231,12 +229,12 @@ mod tests {
     async fn errors_name_the_origin_alone() {
         let (address, _answering) = server("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut");
         let said = get(&address, PATIENT).await.unwrap_err();
-        assert!(said.contains("broke off"), "{said}");
+        assert!(said.contains("closed the connection"), "{said}");
         // Connections to it wait for somebody who takes them.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}/canary", silent.local_addr().unwrap());
         let late = get(&address, Duration::ZERO).await.unwrap_err();
-        assert!(late.ends_with("did not answer within 0 s"), "{late}");
+        assert!(late.ends_with("did not respond within 0 s"), "{late}");
         let refused = get("http://127.0.0.1:1/canary", PATIENT).await.unwrap_err();
         assert!(
             refused.starts_with("cannot connect to http://127.0.0.1:1: Connection refused"),

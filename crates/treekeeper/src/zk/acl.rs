@@ -25,7 +25,7 @@ pub enum NewAcl {
     /// The ACL of the znode that they are created in.
     #[default]
     Inherit,
-    /// Everyone may do everything, as with the original.
+    /// All permissions for anyone.
     Open,
     Given(Vec<Acl>),
 }

@@ -39,10 +39,25 @@ impl Session {
     pub(super) fn error_of(&self, fault: Fault) -> ZkError {
         let other = |action: String, reason: String| ZkError::Other { action, reason };
         match fault {
-            Fault::Refused { path, cause: OpFault::NoNode, .. } => self.no_node(&path),
-            Fault::Refused { action, path, cause: OpFault::NoAuth } => ZkError::Denied { action, path },
-            Fault::Refused { action, path, cause: OpFault::InvalidAcl } => ZkError::of(action, &path, &Error::Server(ErrorCode::InvalidAcl)),
-            Fault::Contended { action, path, tries } => other(about(action, &path), format!("other clients changed it {tries} times in a row")),
+            Fault::Refused {
+                path,
+                cause: OpFault::NoNode,
+                ..
+            } => self.no_node(&path),
+            Fault::Refused {
+                action,
+                path,
+                cause: OpFault::NoAuth,
+            } => ZkError::Denied { action, path },
+            Fault::Refused {
+                action,
+                path,
+                cause: OpFault::InvalidAcl,
+            } => ZkError::of(action, &path, &Error::Server(ErrorCode::InvalidAcl)),
+            Fault::Contended { action, path, tries } => other(
+                about(action, &path),
+                format!("other clients changed it {tries} times in a row"),
+            ),
             Fault::Refused { action, path, cause } => other(about(action, &path), cause.to_string()),
             Fault::NoChroot if self.chroot().is_empty() => ZkError::NoNode("/".to_owned()),
             Fault::NoChroot => ZkError::NoChroot(self.chroot().to_owned()),

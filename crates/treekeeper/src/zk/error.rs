@@ -60,8 +60,10 @@ pub enum ZkError {
     #[error("the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches")]
     WatchManager,
     /// The servers have no SASL.
-    #[error("the servers ignored the credentials: SASL is not enabled, so the session would be \
-         anonymous")]
+    #[error(
+        "the servers ignored the credentials: SASL is not enabled, so the session would be \
+         anonymous"
+    )]
     Anonymous,
     /// The ACL denies it.
     #[error("ZooKeeper denies {action} {}", printable(path))]
@@ -182,8 +184,10 @@ impl ZkError {
                 "start the missing servers, and check their logs; `status`, `tree` and `export` \
                  can read from a server with readonlymode.enabled"
             }
-            ZkError::TooOld(_) => "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a \
-                 server lacks",
+            ZkError::TooOld(_) => {
+                "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a \
+                 server lacks"
+            }
             ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials in [auth]",
             ZkError::AuthRequired => {
                 "configure credentials in [auth] for the scheme that the servers enforce"

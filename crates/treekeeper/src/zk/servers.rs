@@ -18,13 +18,15 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
     let wrong = |why: String| {
         ZkError::Configuration(match connect.contains('@') {
             // It most likely holds a password, which may have any sign in it.
-            true => "the connection string contains an @: credentials belong in [auth]"
-                .to_owned(),
+            true => "the connection string contains an @: credentials belong in [auth]".to_owned(),
             false => format!("the connection string {} {why}", quoted(connect)),
         })
     };
     if let Some((scheme, _)) = connect.split_once("://") {
-        return Err(wrong(format!("begins with {}: remove that prefix", quoted(scheme))));
+        return Err(wrong(format!(
+            "begins with {}: remove that prefix",
+            quoted(scheme)
+        )));
     }
     let (servers, chroot) = connect.split_at(connect.find('/').unwrap_or(connect.len()));
     let chroot = chroot.trim_end_matches('/');

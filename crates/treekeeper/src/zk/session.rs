@@ -67,7 +67,8 @@ impl Presence {
     }
 }
 
-const NO_QUORUM: &str = "the servers have no quorum: reading from one read-only server, whose data may be stale";
+const NO_QUORUM: &str =
+    "the servers have no quorum: reading from one read-only server, whose data may be stale";
 /// After this time the user hears what is waited for.
 const QUIET_MAX: Duration = Duration::from_millis(1_500);
 /// How long closing waits for the server.

@@ -346,7 +346,7 @@ fn an_edit_in_the_middle_is_planned_again() {
     // One more deletion than was granted.
     let output = running.finish().expect(3);
     let landed = scene.phase().replace("applying ", "").replace('/', " of ");
-    let reported = format!("warning: {landed} batches are in the tree, which is marked as incomplete");
+    let reported = format!("warning: {landed} batches were applied, which is marked as incomplete");
     assert!(output.stderr.contains(&reported), "{reported}: {}", output.stderr);
     assert_eq!(scene.version(), false);
     scene.sync(&["--allow-delete", "56"]).expect(0);
@@ -383,7 +383,7 @@ fn an_editor_who_never_stops_leaves_the_marker() {
         "error[TK1009]: other clients kept changing the tree: 5 plans hit a conflict, the last one at /big/g011/n009; "
     ));
     assert!(
-        said.contains(" batches are in the tree, which is marked as incomplete"),
+        said.contains(" batches were applied, which is marked as incomplete"),
         "{said}"
     );
     assert_eq!(scene.version(), false);

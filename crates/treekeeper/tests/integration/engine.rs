@@ -212,7 +212,7 @@ fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finish
         "{reported}"
     );
     assert!(
-        reported.ends_with(" batches are in the tree, which is marked as incomplete"),
+        reported.ends_with(" batches were applied, which is marked as incomplete"),
         "{reported}"
     );
     assert_eq!(engine.scene.version(), false);

@@ -102,8 +102,8 @@ fn a_deleted_branch_and_an_unknown_one_are_reported_with_what_there_is() {
     options.branch = Some("live".to_owned());
     assert_eq!(read(options.clone()), "a.zk=/a");
     repository.git(&["branch", "-D", "live"]);
-    insta::assert_snapshot!(read(options), @r"
-    branch live is not in the repository; there are: main
+    insta::assert_snapshot!(read(options), @"
+    branch live is not in the repository; available: main
     hint: choose a branch: --branch main
     ");
 }
@@ -118,13 +118,13 @@ fn empty_detached_and_unborn_are_distinguished() {
     repository.commit(&[("a.zk", "/a")]);
     assert_eq!(read(options(&repository)), "a.zk=/a");
     repository.git(&["checkout", "--quiet", "--detach"]);
-    insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
-    the remote HEAD of PLACE/repository is detached; there are: main
+    insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
+    the remote HEAD of PLACE/repository is detached; available: main
     hint: choose a branch: --branch main
     ");
     repository.git(&["symbolic-ref", "HEAD", "refs/heads/none"]);
-    insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
-    the remote HEAD of PLACE/repository points to a branch that does not exist; there are: main
+    insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
+    the remote HEAD of PLACE/repository points to a branch that does not exist; available: main
     hint: choose a branch: --branch main
     ");
     let mut named = options(&repository);

@@ -47,9 +47,9 @@ fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
         repository.commit_entries(&[format!("100644 blob {file}\ta.zk\0").as_bytes(), entry].concat());
         read(options(&repository))
     };
-    insta::assert_snapshot!(refused(format!("120000 blob {file}\tx.zk\0").as_bytes()), @r"
+    insta::assert_snapshot!(refused(format!("120000 blob {file}\tx.zk\0").as_bytes()), @"
     x.zk is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link x.zk
+    hint: replace the link x.zk with the file itself
     ");
     insta::assert_snapshot!(refused(format!("160000 commit {commit}\tx.zkx\0").as_bytes()), @r"
     x.zkx is a submodule, not a regular file
@@ -65,7 +65,7 @@ fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
     ");
     insta::assert_snapshot!(refused(format!("120000 blob {file}\t\x1b[2J\u{202e}.zk\0").as_bytes()), @r"
     \u{1b}[2J\u{202e}.zk is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link \u{1b}[2J\u{202e}.zk
+    hint: replace the link \u{1b}[2J\u{202e}.zk with the file itself
     ");
     // The same content under other names doesn't matter here.
     let other = [
@@ -167,11 +167,11 @@ fn files_of_a_directory_follow_the_same_rules() {
         Err(GitError::FileTooLarge { bytes: 2, .. })
     ));
     symlink(directory.join("a.zk"), directory.join("l.zk")).unwrap();
-    insta::assert_snapshot!(without_place(&repository, &reported(&read_directory(&directory, &limits).unwrap_err())), @r"
+    insta::assert_snapshot!(without_place(&repository, &reported(&read_directory(&directory, &limits).unwrap_err())), @"
     PLACE/files/l.zk is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link PLACE/files/l.zk
+    hint: replace the link PLACE/files/l.zk with the file itself
     ");
     let error = read_directory(&repository.place("none"), &limits).unwrap_err();
-    insta::assert_snapshot!(without_place(&repository, &error.to_string()), @"couldn't read PLACE/none");
+    insta::assert_snapshot!(without_place(&repository, &error.to_string()), @"cannot read PLACE/none");
     assert!(std::error::Error::source(&error).is_some());
 }

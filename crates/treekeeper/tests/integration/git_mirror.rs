@@ -141,7 +141,7 @@ fn a_mirror_of_another_repository_is_used_and_its_refs_are_gone() {
     let mut options = options_for(&one, &other.url(), &[]);
     assert_eq!(read(options.clone()), "b.zk=/b");
     options.branch = Some("only-here".to_owned());
-    assert!(read(options.clone()).starts_with("branch only-here is not in the repository; there are: main"));
+    assert!(read(options.clone()).starts_with("branch only-here is not in the repository; available: main"));
     options.branch = None;
     let mut mirror = Mirror::open(options).unwrap();
     mirror.fetch().unwrap();

@@ -100,7 +100,7 @@ fn a_failing_fetch_is_tried_four_times_and_the_old_mirror_stays() {
 
     options.retries = 0;
     let message = Mirror::open(options).unwrap().fetch().unwrap_err().to_string();
-    assert!(message.contains("in 1 attempt:"), "{message}");
+    assert!(message.contains("after 1 attempt:"), "{message}");
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_silent_remote_is_killed_with_all_that_it_started() {
     options.retries = 0;
     options.limits.idle_max = Some(Duration::from_millis(500));
     insta::assert_snapshot!(reported(&Mirror::open(options.clone()).unwrap().fetch().unwrap_err()), @"
-    git ls-remote was stopped: its silence exceeded the limit of 500ms
+    git ls-remote was stopped: its idle time exceeded the limit of 500ms
     hint: the remote sent nothing in that time; check that git can reach it as this user: git ls-remote URL
     ");
     let process = format!("/proc/{}/cmdline", text_of(&pid).trim());
@@ -317,7 +317,7 @@ fn passwords_are_in_no_message() {
     options.retries = 0;
     let message = read(options);
     assert!(
-        message.starts_with("couldn't fetch https://example.invalid/x.git"),
+        message.starts_with("cannot fetch https://example.invalid/x.git"),
         "{message}"
     );
     assert!(!message.contains("s3cret"), "{message}");

@@ -178,7 +178,7 @@ fn what_a_format_can_not_hold_is_an_error() {
 fn what_is_not_there_or_too_deep_has_no_content() {
     let at = |path: &str| ZnodePath::parse(path).unwrap();
     let missing = Subtree::of(&tree(&[]), &at("/shop"), &Default::default());
-    assert_eq!(missing.unwrap_err().to_string(), "there is no znode /shop");
+    assert_eq!(missing.unwrap_err().to_string(), "znode /shop does not exist");
     let deep: Vec<String> = (1..=101).map(|levels| "/a".repeat(levels)).collect();
     let deep: Vec<(&str, &str)> = deep.iter().map(|path| (path.as_str(), "")).collect();
     let found = Subtree::of(&tree(&deep), &at("/a"), &Default::default());

@@ -226,7 +226,11 @@ impl<M: Machine> Agent<M> {
             let pending = match rollout::stage(rollout, &canaries, now_ms) {
                 Stage::Open => break,
                 Stage::Soaking(left) => {
-                    return Ok(hold("the canaries run it, and their soak time has not passed", None, left));
+                    return Ok(hold(
+                        "the canaries run it, and their soak time has not passed",
+                        None,
+                        left,
+                    ));
                 }
                 Stage::Canaries(pending) => pending,
             };

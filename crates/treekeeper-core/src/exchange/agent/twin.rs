@@ -22,7 +22,9 @@ impl<M: Machine> Agent<M> {
         };
         match remember_host(client, &rules.host, renew).await {
             Ok(_) => self.is_entered = false,
-            Err(error) => self.warn(format!("this host is not on the roster, so its absence will go unnoticed: {error}")),
+            Err(error) => self.warn(format!(
+                "this host is not on the roster, so its absence will go unnoticed: {error}"
+            )),
         }
     }
 
@@ -50,9 +52,9 @@ impl<M: Machine> Agent<M> {
         };
         match remember_host(client, &holder.host, renew).await {
             // Agents need not be allowed to write the roster.
-            Err(error) if M::Client::is_refused(&error) => {
-                self.warn(format!("this host is not on the roster, so its absence will go unnoticed: {error}"))
-            }
+            Err(error) if M::Client::is_refused(&error) => self.warn(format!(
+                "this host is not on the roster, so its absence will go unnoticed: {error}"
+            )),
             entered => {
                 self.is_entered |= twin.is_none();
                 entered?;

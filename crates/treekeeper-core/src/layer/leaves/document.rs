@@ -259,9 +259,7 @@ impl Builder<'_> {
                     "the merge key << requires a map or a list of maps",
                     nodes[key].at.clone(),
                 );
-                return Err(
-                    fault.with_help("write `<<: *name`, or put << in quotes to use it as a key")
-                );
+                return Err(fault.with_help("write `<<: *name`, or put << in quotes to use it as a key"));
             };
             entries.extend(
                 others
@@ -277,7 +275,12 @@ impl Builder<'_> {
         match &node.value {
             Value::Map(entries) => self.flatten_map(entries, "", 0, &mut leaves)?,
             _ if node.is_null() => {}
-            _ => return Err(Fault::syntax("the file contains a single value, not a map of keys", node.at.clone())),
+            _ => {
+                return Err(Fault::syntax(
+                    "the file contains a single value, not a map of keys",
+                    node.at.clone(),
+                ));
+            }
         }
         self.reading.documents.push(leaves);
         self.nodes.clear();

@@ -185,8 +185,11 @@ fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
 
 /// Returns the fault of a key with a slash, which would become several znodes and be read back as another key.
 fn slash_in_key(key: &str, at: Range<usize>) -> Fault {
-    Fault::ambiguous(format!("the key {key} contains /, which is the key separator"), at)
-        .with_help("a znode name cannot contain a slash: rename the key")
+    Fault::ambiguous(
+        format!("the key {key} contains /, which is the key separator"),
+        at,
+    )
+    .with_help("a znode name cannot contain a slash: rename the key")
 }
 
 /// Returns whether a key has a slash between brackets, where Spring takes every character literally.

@@ -39,8 +39,7 @@ pub(super) fn read(bytes: &[u8], separator: Separator) -> Result<Reading, Fault>
         let is_conditional = leaves.iter().any(|it| activation(&it.path, &it.text).is_some());
         let is_inside = |at: &Range<usize>| leaves.iter().any(|leaf| leaf.at.start > at.start);
         if let Some(at) = document.doubtful.filter(|at| is_conditional && is_inside(at)) {
-            let message =
-                "Spring treats this line as a comment, so the profile would apply to both sides \
+            let message = "Spring treats this line as a comment, so the profile would apply to both sides \
                  of it";
             let help = "start the separator in the first column, with no comment directly above or below it";
             reading.faults.push(Fault::ambiguous(message, at).with_help(help));
@@ -61,7 +60,9 @@ fn check_format(bytes: &[u8], documents: &[Document]) -> Result<(), Fault> {
         if is_json || is_markup.contains(&true) {
             let format = if is_json { "JSON" } else { "XML or HTML" };
             let fault = Fault::syntax(format!("the file is {format}, not properties"), at.clone());
-            return Err(fault.with_help("write key=value lines, or give the file the extension of its format"));
+            return Err(
+                fault.with_help("write key=value lines, or give the file the extension of its format")
+            );
         }
     }
     match entries.find(|(_, text)| is_conflict_marker(text)) {

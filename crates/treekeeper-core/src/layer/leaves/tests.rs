@@ -148,7 +148,7 @@ fn what_has_no_single_meaning_is_refused_with_its_place() {
     TK1307 2:1 while parsing a flow sequence, expected ',' or ']'
     TK1307 2:4 mapping values are not allowed in this context
     TK1307 1:1 a key is empty
-    TK1306 1:1 no znode can have the name ..
+    TK1306 1:1 .. is not a valid znode name
     TK1308 2:1 a[0] is already defined
     TK1307 1:5 a key is empty
     TK0112 2:1 the file contains a NUL byte

@@ -54,11 +54,14 @@ pub(super) fn declaration(declared: &Declared) -> Option<Diagnostic> {
     let root = mount.run_time_root().filter(|_| !mount.i_know)?;
     Some(diagnostic(
         Code::RUN_TIME_ROOT,
-        format!("{root} is the runtime state of a running system, and a sync would overwrite or \
-             delete it"),
+        format!(
+            "{root} is the runtime state of a running system, and a sync would overwrite or \
+             delete it"
+        ),
         (declared, "at", "mounted here"),
         "mount only configuration, such as Solr's /configs; if this is intended, add `i_know = \
-         true`".to_owned(),
+         true`"
+            .to_owned(),
     ))
 }
 

@@ -149,7 +149,7 @@ fn files_that_can_be_no_znodes_are_named() {
     let large = format!("s/large={}", "x".repeat(1_040_001));
     insta::assert_snapshot!(reported("", &["/a s"], &[&large, "s/x\u{1}=1"]).replace('\u{1}', "^A"), @"
     TK0406 s/large has 1040001 bytes; the limit for a znode is 1040000
-    TK1306 no znode can have the name of the file s/x^A
+    TK1306 the name of the file s/x^A is not a valid znode name
     ");
     insta::assert_snapshot!(reported("", &["/a none"], &["s/x=1"]), @"TK1302 none does not exist, or is an empty directory");
     let deep = format!("s/{}x=1", "d/".repeat(300));
@@ -179,7 +179,7 @@ fn declarations_are_judged_before_any_file_is_listed() {
      --> treekeeper.toml:4:1
       |
     4 | from = "../x"
-      | ^^^^^^^^^^^^^ leads out
+      | ^^^^^^^^^^^^^ outside the directory
       = help: use a path in or below the directory of the tree files
     "#);
     insta::assert_snapshot!(judged("/hosts/web", "x", ""), @r#"

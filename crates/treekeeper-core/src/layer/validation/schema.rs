@@ -51,8 +51,7 @@ pub(super) fn compile(
     read: &mut ReadSchema<'_>,
     files: &mut BTreeMap<String, Vec<u8>>,
 ) -> Result<Validator, Box<Diagnostic>> {
-    let outside =
-        |what: &str, label| wrong(format!("{} is outside the repository", printable(what)), label);
+    let outside = |what: &str, label| wrong(format!("{} is outside the repository", printable(what)), label);
     let path = normal(file).ok_or_else(|| outside(file, named.clone()))?;
     let mut parts = vec![part(address_of(&path), path, named.clone(), read)?];
     while parts.len() <= FILES_MAX {

@@ -125,8 +125,8 @@ fn syntax_errors_have_their_line_and_column() {
     ];
     assert_snapshot!(all.map(|(format, data)| judge(format, data, &[])).concat(), @r"
     m/x:3:1: /m/x is not valid JSON: key must be a string
-    m/x:1:8: /m/x is not valid JSON: the text ends while parsing a list
-    m/x:1:1: /m/x is not valid JSON: the text ends while parsing a value
+    m/x:1:8: /m/x is not valid JSON: unexpected end of input while parsing a list
+    m/x:1:1: /m/x is not valid JSON: unexpected end of input while parsing a value
     m/x:2:1: /m/x is not valid JSON: trailing characters
     m/x:2:2: /m/x is not valid JSON: it is not UTF-8
     m/x:1:18: /m/x is not well-formed XML: the text ends inside an element

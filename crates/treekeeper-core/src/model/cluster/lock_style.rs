@@ -9,12 +9,12 @@ use strum::Display;
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
 pub enum LockStyle {
-    /// /ZktoolsLocks/,hosts (zc.zkdeployment up to 0.14).
+    /// The lock at /ZktoolsLocks/,hosts.
     #[default]
     Zktools,
-    /// /hosts-lock (zc.zkdeployment from 0.14.1).
+    /// The lock at /hosts-lock.
     Kazoo,
-    /// Both of them.
+    /// Both locks.
     Both,
 }
 

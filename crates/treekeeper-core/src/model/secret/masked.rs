@@ -35,11 +35,31 @@ pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &[String]) -> Vec<u8> {
     encode(&masked(path, decode(data).into_properties(), extra)).unwrap_or_default()
 }
 
-/// Returns whether a plan would mask anything in the data of a znode.
+/// Returns whether a plan would mask anything in the data of a znode, other than references such as `${DB_PASSWORD}`.
 pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &[String]) -> bool {
     // A secret in Latin-1 is one too.
-    let properties = decode(String::from_utf8_lossy(data).as_bytes()).into_properties();
+    let text = without_references(&String::from_utf8_lossy(data));
+    let properties = decode(text.as_bytes()).into_properties();
     masked(path, properties.clone(), extra) != properties
+}
+
+/// Replaces each `${NAME}` by the mask, which masking leaves as it is. A default, as in `${NAME:value}`, may be secret.
+fn without_references(text: &str) -> String {
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name
+                .bytes()
+                .all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it))
+    };
+    let mut parts = text.split("${");
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('}').filter(|(name, _)| is_name(name)) {
+            Some((_, rest)) => out.extend([MASK, rest]),
+            None => out.extend(["${", part]),
+        }
+    }
+    out
 }
 
 fn masked(path: &ZnodePath, properties: Properties, extra: &[String]) -> Properties {

@@ -262,7 +262,7 @@ fn too_many_deletes_are_refused_inside_the_lock() {
     };
     insta::assert_snapshot!(world.sync_with(strict), @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes 2 znodes, the budget is 1 in all and 0 % of a top-level znode
+    refused: the plan deletes 2 znodes; the limit is 1
     ");
 }
 
@@ -319,7 +319,7 @@ fn a_grant_for_one_commit_is_nothing_to_the_one_that_the_sync_turns_to() {
     };
     insta::assert_snapshot!(world.sync_with(strict), @"
     read fetch relate files read lock read relate fetch files read read observe files release
-    refused: the plan deletes 2 znodes, the budget is 1 in all and 0 % of a top-level znode
+    refused: the plan deletes 2 znodes; the limit is 1
     ");
 }
 

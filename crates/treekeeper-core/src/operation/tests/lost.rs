@@ -289,7 +289,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
     ");
     let theirs = run(cluster("{\"version\":false}", applying("theirs", 1, 2)));
     assert!(
-        theirs.contains("was changed by others while batches were applied"),
+        theirs.contains("another client changed the version or the state"),
         "{theirs}"
     );
     let gone = run(ClusterReading {
@@ -297,7 +297,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
         ..half()
     });
     assert!(
-        gone.contains("was changed by others while batches were applied"),
+        gone.contains("another client changed the version or the state"),
         "{gone}"
     );
     insta::assert_snapshot!(run(cluster("{\"version\":null}", applying(SYNC, 1, 2))), @"
@@ -410,7 +410,7 @@ fn a_failed_release_changes_nothing() {
     });
     insta::assert_snapshot!(reported, @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes 1 znode, the budget is 0 in all and 0 % of a top-level znode
+    refused: the plan deletes 1 znode; the limit is 0
     ");
 }
 

@@ -106,7 +106,7 @@ fn every_offended_glob_is_reported_beside_the_budget() {
     };
     insta::assert_snapshot!(world.sync_with(|_, context| context.delete_budget.znodes_max = 1), @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes /a/gone, protected by /a/gone in the repository file; the plan deletes /a/keep, protected by /a/keep since the deployed commit; the plan deletes 3 znodes, the budget is 1 in all and 30 % of a top-level znode
+    refused: the plan deletes /a/gone, protected by /a/gone in the repository file; the plan deletes /a/keep, protected by /a/keep since the deployed commit; the plan deletes 3 znodes; the limit is 1
     ");
 }
 

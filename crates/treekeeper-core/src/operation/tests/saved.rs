@@ -126,7 +126,7 @@ fn a_conflict_is_reported_and_never_planned_around() {
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files commit read observe release
     stale: the plan is stale: the cluster has changed since it was created
-    - /a: expected no concurrent write while the plan is applied, found another write: the znode has children
+    - /a: expected no concurrent write while the plan is applied, found a concurrent write: the znode has children
     hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out FILE`
     ");
 }
@@ -169,7 +169,7 @@ fn the_gates_are_those_of_a_sync() {
     };
     insta::assert_snapshot!(apply_with(deletes(), deletes(), none), @"
     read fetch relate files read lock read observe files release
-    refused: the plan deletes 1 znode, the budget is 0 in all and 0 % of a top-level znode
+    refused: the plan deletes 1 znode; the limit is 0
     ");
     let granted = |options: &mut SyncOptions, context: &mut Context| {
         none(options, context);

@@ -63,7 +63,10 @@ impl PropertyView<'_> {
                 return found;
             }
             if is_cut && loose.blanks > 0 {
-                found.formatting = vec![format!("whitespace differs in {}", counted(loose.blanks, "other "))];
+                found.formatting = vec![format!(
+                    "whitespace differs in {}",
+                    counted(loose.blanks, "other ")
+                )];
                 found.lines = loose.lines;
             }
         }

@@ -52,19 +52,16 @@ fn the_budget_counts_each_top_level_znode_by_itself() {
     // 20 of 21, and 30 of 101: few, or a small part.
     assert_eq!(refusal(&trimmed(&[("/a", 0, 20), ("/b", 70, 100)]), None), "");
     // A large tree beside it does not make 21 of 41 few.
-    insta::assert_snapshot!(refusal(&trimmed(&[("/a", 19, 40), ("/b", 900, 900)]), None), @"
-    the plan deletes 21 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 21 of 41 znodes, 52 % (--allow-delete 21)
-    ");
+    insta::assert_snapshot!(refusal(&trimmed(&[("/a", 19, 40), ("/b", 900, 900)]), None), @"the plan deletes 52% of /a (21 of 41 znodes); the limit is 30% (--allow-delete 21)");
 }
 
 #[test]
 fn the_budget_counts_all_deletions_too() {
     let plan = trimmed(&[("/a", 950, 1_000), ("/b", 949, 1_000)]);
     insta::assert_snapshot!(refusal(&plan, Some(100)), @"
-    the plan deletes 101 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /b: 51 of 1001 znodes, 6 %
-      /a: 50 of 1001 znodes, 5 % (--allow-delete 101)
+    the plan deletes 101 znodes; the limit is 100
+      /b: 51 of 1001 znodes (6%)
+      /a: 50 of 1001 znodes (5%) (--allow-delete 101)
     ");
     assert_eq!(refusal(&plan, Some(101)), "");
 }
@@ -82,10 +79,7 @@ fn removed_properties_count_like_znodes() {
     };
     assert_eq!(refusal(&planned([0, 0], [10, 10]), None), "");
     assert_eq!(refusal(&planned([55, 15], [60, 40]), None), "");
-    insta::assert_snapshot!(refusal(&planned([50, 10], [60, 30]), None), @"
-    the plan removes 30 properties, the budget is 30 % of those of a top-level znode
-      /a: 30 of 90 properties, 34 % (--allow-delete 30)
-    ");
+    insta::assert_snapshot!(refusal(&planned([50, 10], [60, 30]), None), @"the plan removes 34% of the properties in /a (30 of 90); the limit is 30% (--allow-delete 30)");
     assert_eq!(refusal(&planned([50, 10], [60, 30]), Some(30)), "");
 }
 

@@ -102,7 +102,7 @@ fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
         ..Known::default()
     };
     known.note_look(look(DEPLOYED, Outcome::InSync), "");
-    insta::assert_snapshot!(said(&known), @"unknown: Drift is not known: the deployed commit cannot be planned.");
+    insta::assert_snapshot!(said(&known), @"unknown: Drift is unknown: the deployed commit cannot be planned.");
 }
 
 #[test]

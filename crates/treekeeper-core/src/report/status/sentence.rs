@@ -50,7 +50,8 @@ fn condition(cluster: &ClusterReading) -> String {
     }
     if version == ClusterVersion::Paused {
         return "Paused: hosts will not deploy (the version is False), and the next sync does not \
-             wait for them. `treekeeper resume` ends the pause.".to_owned();
+             wait for them. `treekeeper resume` ends the pause."
+            .to_owned();
     }
     let hosts = cluster.hosts.len();
     let missing = match missing(cluster).len() {

@@ -147,7 +147,7 @@ mod tests {
         ");
         assert_eq!(reported("/a\n  x = 1\n", 4), "");
         for text in ["\u{feff}/a\n  x = 1\n", "/a\r  x = 1\r"] {
-            let note = "the file has a byte order mark, or lines that end in a carriage return alone";
+            let note = "the file has a byte order mark, or lines that end in a bare carriage return";
             assert_eq!(reported(text, 4).trim(), note);
         }
     }

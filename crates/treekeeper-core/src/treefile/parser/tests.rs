@@ -135,16 +135,16 @@ fn names_with_slashes_are_paths_and_keep_their_spelling() {
 
 #[test]
 fn a_diagnostic_shows_the_line_and_what_to_write() {
-    insta::assert_snapshot!(rendered("/a\n\tx = 1\n\tx = 2\n"), @r"
+    insta::assert_snapshot!(rendered("/a\n\tx = 1\n\tx = 2\n"), @"
     error[TK0106]: the property x is already defined
      --> t.zk:3:2
       |
     3 |  x = 2
-      |  ^ again here
+      |  ^ defined again here
      ::: t.zk:2:2
       |
     2 |  x = 1
-      |  - first here
+      |  - first defined here
       = help: keep one of the two lines
     ");
     insta::assert_snapshot!(rendered("/a\n    /b\n  /c\n"), @r"
@@ -193,7 +193,7 @@ fn secrets_are_masked_in_lines_and_messages() {
     let text = "/a\n  db_password = hunter2\n  db_password = 'hunter3'\n  TOKEN 'hunter4'\n";
     let shown = rendered(text);
     assert!(!shown.contains("hunter"));
-    insta::assert_snapshot!(shown, @r"
+    insta::assert_snapshot!(shown, @"
     error[TK0202]: the value of db_password is invalid; details are hidden because it may be a secret
      --> t.zk:2:17
       |
@@ -204,11 +204,11 @@ fn secrets_are_masked_in_lines_and_messages() {
      --> t.zk:3:3
       |
     3 |   db_password = •••
-      |   ^^^^^^^^^^^ again here
+      |   ^^^^^^^^^^^ defined again here
      ::: t.zk:2:3
       |
     2 |   db_password = •••
-      |   ----------- first here
+      |   ----------- first defined here
       = help: keep one of the two lines
 
     error[TK0101]: expected a znode, a property or a link

@@ -106,15 +106,15 @@ mod tests {
             let error = toml::from_str::<Config>(text).unwrap_err();
             sentence(error.message(), key)
         };
-        insta::assert_snapshot!(said("lock_wait = 5", "lock_wait"), @r#"lock_wait takes text in quotes such as "0s", not 5"#);
-        insta::assert_snapshot!(said("repair = 'yes'", "repair"), @r#"repair takes true or false, not "yes""#);
-        insta::assert_snapshot!(said("bump = true", "bump"), @r#"bump takes text in quotes such as "commit""#);
+        insta::assert_snapshot!(said("lock_wait = 5", "lock_wait"), @r#"lock_wait must be a quoted string such as "0s", not 5"#);
+        insta::assert_snapshot!(said("repair = 'yes'", "repair"), @r#"repair must be true or false, not "yes""#);
+        insta::assert_snapshot!(said("bump = true", "bump"), @r#"bump takes a quoted string such as "commit""#);
         insta::assert_snapshot!(said("lock = 'x'", "lock"), @"lock must be one of `zktools`, `kazoo`, `both`, not `x`");
-        insta::assert_snapshot!(said("[limits]\nznodes = -3", "limits.znodes"), @"limits.znodes takes a non-negative integer, not -3");
-        insta::assert_snapshot!(said("[limits]\ndepth = 1.5", "limits.depth"), @"limits.depth takes a non-negative integer, not 1.5");
-        insta::assert_snapshot!(said("[delete]\nprotect = '/a'", "delete.protect"), @r#"delete.protect takes a list, not "/a""#);
-        insta::assert_snapshot!(said("zookeeper = ['a']", "zookeeper"), @r#"zookeeper takes text in quotes such as "127.0.0.1:2181", not a list"#);
-        insta::assert_snapshot!(said("git = 3", "git"), @"git takes a section: [git], not 3");
+        insta::assert_snapshot!(said("[limits]\nznodes = -3", "limits.znodes"), @"limits.znodes must be a non-negative integer, not -3");
+        insta::assert_snapshot!(said("[limits]\ndepth = 1.5", "limits.depth"), @"limits.depth must be a non-negative integer, not 1.5");
+        insta::assert_snapshot!(said("[delete]\nprotect = '/a'", "delete.protect"), @r#"delete.protect must be a list, not "/a""#);
+        insta::assert_snapshot!(said("zookeeper = ['a']", "zookeeper"), @r#"zookeeper must be a quoted string such as "127.0.0.1:2181", not a list"#);
+        insta::assert_snapshot!(said("git = 3", "git"), @"git must be a section: [git], not 3");
         insta::assert_snapshot!(said("[secrets]\nname = 3", "secrets.name"), @"unknown key `name`; expected `names`");
         insta::assert_snapshot!(said("acl = 'open'", "acl"), @"`acl` belongs in [auth]");
         insta::assert_snapshot!(said("[git]\nrepair = true", "git.repair"), @"`repair` belongs above the first section");

@@ -21,8 +21,7 @@ use crate::progress::NOTE;
 const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities, and `tls = { ca = \"FILE\" }` uses \
      those in a file";
 /// What `acl` in `[auth]` takes.
-pub const ACL_HINT: &str =
-    "acl must be \"inherit\", \"open\", \"creator\", or a list such as [\"world:anyone:r\", \
+pub const ACL_HINT: &str = "acl must be \"inherit\", \"open\", \"creator\", or a list such as [\"world:anyone:r\", \
      \"auth::cdrwa\"]";
 
 impl SecretPlace {
@@ -36,9 +35,7 @@ impl SecretPlace {
             SecretPlace::File(path) => {
                 let text = read_clean(path).map_err(|error| match is_place(path) {
                     true => Problem::from(FileError::reading(path, error)).with_code(Code::CONFIGURATION),
-                    false => {
-                        Problem::configuration(format!("cannot read the file for {key}: {error}"))
-                    }
+                    false => Problem::configuration(format!("cannot read the file for {key}: {error}")),
                 })?;
                 warn_of_readers(path);
                 text

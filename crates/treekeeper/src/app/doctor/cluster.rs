@@ -64,7 +64,10 @@ pub fn state(cluster: &ClusterReading) -> Finding {
                 cluster.hosts_path
             ),
         ),
-        StateReading::Absent => Finding::ok("cluster", "never synced: the first sync creates the znodes it needs"),
+        StateReading::Absent => Finding::ok(
+            "cluster",
+            "never synced: the first sync creates the znodes it needs",
+        ),
         StateReading::Present(..) if cluster.state.is_applying() => Finding::warning(
             "cluster",
             "a sync is incomplete",
@@ -220,7 +223,9 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
                 state.lock
             ),
         ),
-        Some(state) if state.generation > 0 => Finding::ok("lock style", format!("{ours}, like earlier syncs")),
+        Some(state) if state.generation > 0 => {
+            Finding::ok("lock style", format!("{ours}, like earlier syncs"))
+        }
         _ => Finding::ok("lock style", ours.to_string()),
     }
 }
@@ -340,12 +345,12 @@ mod tests {
     fn locks_are_judged() {
         let recorded = synced(|_| {});
         insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, like earlier syncs");
-        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`"#);
+        insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock"#);
         let never = cluster(None, StateReading::Absent);
         insta::assert_snapshot!(line(lock_style(&never, LockStyle::Kazoo)), @"Ok: kazoo");
         let zktools = LockStyle::Zktools;
-        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other is seen");
-        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
+        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other syncer found");
+        insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
         let contender = |session, data: &str| Contender {
             is_hidden: false,
             queue: Queue::Zktools,
@@ -359,6 +364,6 @@ mod tests {
         insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is active: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
         insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was created manually and never expires | if it is no longer needed, run `treekeeper lock break NODE`");
         let ours = contender(Some(1), "{\"by\":\"jim\",\"pid\":4}");
-        insta::assert_snapshot!(line(syncers(zktools, &[ours], Vec::new())), @"Ok: no other is seen");
+        insta::assert_snapshot!(line(syncers(zktools, &[ours], Vec::new())), @"Ok: no other syncer found");
     }
 }

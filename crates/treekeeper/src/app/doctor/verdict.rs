@@ -103,8 +103,14 @@ fn fault(release: &str) -> Option<Fault> {
             "its `sync` request may hang, and it has other known bugs",
             upgrade_8,
         )),
-        (3, 8, ..6) => Some(Fault::Known("it has known bugs that are fixed in 3.8.6", upgrade_8)),
-        (3, 9, ..5) => Some(Fault::Known("it has known bugs that are fixed in 3.9.5", upgrade_9)),
+        (3, 8, ..6) => Some(Fault::Known(
+            "it has known bugs that are fixed in 3.8.6",
+            upgrade_8,
+        )),
+        (3, 9, ..5) => Some(Fault::Known(
+            "it has known bugs that are fixed in 3.9.5",
+            upgrade_9,
+        )),
         (..3, ..) | (3, ..8, _) => Some(Fault::Known(
             "this release line is no longer maintained",
             upgrade_9,
@@ -121,8 +127,7 @@ pub fn session(took: Duration, asked: Duration, granted: Duration) -> Finding {
         granted.as_secs_f64()
     );
     if granted < SESSION_MIN.min(asked) {
-        let fix =
-            "raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer \
+        let fix = "raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer \
              loses its lock";
         return Finding::warning(
             "session",
@@ -272,11 +277,11 @@ mod tests {
     fn times_and_sizes_are_judged() {
         let seconds = Duration::from_secs;
         insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20))), @"Ok: opened in less than 1 ms, times out after 20 s");
-        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, 20 s were asked | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
+        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, although 20 s were requested | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
         insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
         insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check their load");
         insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
-        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support many reads in one request and watches that last, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
+        insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
         insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
         insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
         insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers | synchronize both with NTP; no decision depends on the clock, but status and history show wrong times");

@@ -26,11 +26,12 @@ const ENDING_MAX: Duration = Duration::from_secs(30);
 
 /// Deploy each new version on this host
 ///
-/// The command of [agent] in the configuration deploys: it gets the version in TREEKEEPER_VERSION, and as JSON on
-/// standard input. The host has a znode below /hosts as long as the agent runs, and the next sync waits until all hosts
-/// have the version. If the command fails, the host reports why, and no other host deploys that version (ALL STOP).
+/// The agent runs the `deploy` command from [agent] in the machine configuration, and passes the version in
+/// TREEKEEPER_VERSION and as JSON on standard input. It registers the host below /hosts while it runs, and the next
+/// sync waits until all hosts have converged. If the command fails, the agent reports the error and raises ALL
+/// STOP, so that no other host deploys that version.
 ///
-/// Files of [[agent.file]] are also repaired between deploys. SIGHUP makes the agent read its configuration again.
+/// It also repairs the files of [[agent.file]] between deploys. SIGHUP reloads the configuration.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
     /// Deploy the current version if necessary, and exit

@@ -30,9 +30,9 @@ const EXAMPLES: &str = "Examples:
 ///
 /// It applies exactly the saved operations, and only if nothing has changed since.
 ///
-/// Passes the same gates and takes the same lock as a sync. Inside the lock it plans again from the commit
-/// that the file names, which also has the secrets that the file doesn't, and compares: if a znode, /hosts or
-/// treekeeper's state has changed, it lists every change, writes nothing, and exits with 7.
+/// It passes the same gates and takes the same lock as a sync. Under the lock, it plans the saved commit again,
+/// which supplies the secrets that the file omits, and compares the two plans. If a znode, /hosts or treekeeper's
+/// state has changed, it lists every change, writes nothing, and exits with 7.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ApplyArgs {

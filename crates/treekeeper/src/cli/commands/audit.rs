@@ -15,7 +15,7 @@ use crate::cli::stdout::print_folded;
 
 /// Show who stopped, paused, rolled back or overrode what
 ///
-/// The log is stored in ZooKeeper, and has the actions of the command line, of every daemon and of agents.
+/// The audit log is stored in ZooKeeper, and records actions from the command line, daemons and agents.
 #[derive(Debug, Args)]
 pub struct AuditArgs {
     /// Show one action with its messages

@@ -34,9 +34,9 @@ Exit codes: 0 all drift was captured, 1 some drift was not captured, or an error
 
 /// Copy drift into a clone, so that you can commit it
 ///
-/// Each change goes to the file and the layer that define the znode; comments and other lines stay.
-/// A znode that the working copy changes in another way is listed and left alone.
-/// Nothing is staged or committed, and nothing is written to ZooKeeper.
+/// Each change is written to the file and layer that define the znode; comments and other lines are preserved. A
+/// znode with a conflicting edit in the working copy is listed and skipped. Nothing is staged, committed or written
+/// to ZooKeeper.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct CaptureArgs {
@@ -133,7 +133,8 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
         );
         let problem = Problem::error(message).with_code(Code::CAPTURE_INCOMPLETE);
         say::problem(
-            &problem.with_hint("`treekeeper diff` shows it; edit the files manually, or let a sync revert it"),
+            &problem
+                .with_hint("`treekeeper diff` shows it; edit the files manually, or let a sync revert it"),
         );
         return Ok(Exit::Error);
     }

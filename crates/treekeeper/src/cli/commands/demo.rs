@@ -23,15 +23,15 @@ use crate::cli::say;
 
 /// Watch a short tour on an in-memory ZooKeeper
 ///
-/// Needs only git. Runs treekeeper's own commands on a temporary git repository and ZooKeeper, beside the agents of two
-/// hosts: syncs, plans, a canary, a slow host, a deploy that fails and stops the cluster, a change by hand and its
-/// repair, a rollback, a daemon that follows the branch. Reads neither the environment nor configuration files. Exits
-/// with 0 only if every command ends as expected.
+/// The demo needs only git. It runs real commands against a temporary repository, a temporary ZooKeeper and two
+/// agents, and shows syncs, plans, a mounted directory, a canary, a slow host, drift repair, a restore, a rollback,
+/// a failed deploy and the daemon. It ignores your environment and configuration files, and exits with 0 only if
+/// every command behaves as expected.
 ///
-/// With --zookeeper it runs on a real server instead, below a new znode `treekeeper-demo-...` in the given
-/// chroot. That znode is removed at the end, also after a failure or Ctrl-C; nothing else is written. If the
-/// server requires credentials or TLS, pass a file with them by --config: only its [auth] is used, and paths
-/// in it must be absolute.
+/// With --zookeeper it runs on a real server instead, below a new znode `treekeeper-demo-...` in the given chroot.
+/// That znode is removed at the end, even after a failure or Ctrl-C, and nothing else is written. If the server
+/// requires credentials or TLS, pass a file with --config: only its [auth] section is used, and its paths must be
+/// absolute.
 #[derive(Debug, Args)]
 pub struct DemoArgs {
     /// Keep the server and the repository running at the end, until Ctrl-C

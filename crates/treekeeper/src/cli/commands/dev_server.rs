@@ -31,13 +31,13 @@ use crate::git;
 ///
 /// Never use it in production.
 ///
-/// Runs in the foreground until Ctrl-C or SIGTERM, then exits with 0. Any ZooKeeper client can use it: it
-/// speaks the protocol of ZooKeeper 3.8, or does as ClickHouse Keeper (--dialect), without TLS, SASL and quotas. All data is lost when it ends.
+/// It runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data. Any ZooKeeper client
+/// can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse Keeper (--dialect), without TLS,
+/// SASL or quotas.
 ///
-/// When it is ready it prints one line with the address to standard output, for scripts to wait for:
-/// `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. The tree of
-/// --import is loaded by then. If a file is wrong, every error is reported, no server starts, and it exits
-/// with 1.
+/// When it is ready and has loaded --import, it prints one line on standard output for scripts to wait for:
+/// `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. If an imported file
+/// is invalid, it reports every error and exits with 1.
 #[derive(Debug, Args)]
 pub struct DevServerArgs {
     /// Address to listen on; port 0 picks a free one
@@ -183,7 +183,9 @@ fn address(text: &str) -> Result<SocketAddr, Problem> {
             .with_hint("use an address and a port, such as 127.0.0.1:2181 or [::1]:0")
     };
     let mut found = text.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
-    found.next().ok_or_else(|| wrong("the name does not resolve".to_owned()))
+    found
+        .next()
+        .ok_or_else(|| wrong("the name does not resolve".to_owned()))
 }
 
 /// Imports a tree into an empty database, without the wire protocol: no client sees a partial tree, and no

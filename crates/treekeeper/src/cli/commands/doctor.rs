@@ -16,9 +16,9 @@ use crate::cli::terminal::{GREEN, RED, YELLOW};
 
 /// Check the servers, permissions and repository
 ///
-/// Checks git and the repository, the servers' releases, the session and its latency, what ACLs deny, open
-/// ACLs, quotas, the size of requests, the lock and other syncers, and the clock. Changes nothing. Exits with
-/// 1 if a check fails; warnings are not failures.
+/// It checks git, the repository, server versions, the session and its latency, permissions, open ACLs, quotas, the
+/// request size limit, the lock, other syncers and the clock. It changes nothing, and exits with 1 if a check
+/// fails; warnings are not failures.
 #[derive(Debug, Args)]
 pub struct DoctorArgs {}
 

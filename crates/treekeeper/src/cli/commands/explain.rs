@@ -22,7 +22,7 @@ const EXAMPLES: &str = "Examples:
 
 /// Explain an error code, such as TK0104
 ///
-/// It also takes the name of a refusal, such as stopped. Without an argument, it lists all codes.
+/// It also accepts the name of a blocker, such as stopped. Without an argument, it lists all codes.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {

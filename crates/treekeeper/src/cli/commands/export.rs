@@ -275,8 +275,10 @@ fn end(is_strict: bool, left_out: &[LeftOut]) -> Result<Exit, Problem> {
         })
         .with_code(Code::EXPORT_INCOMPLETE),
     );
-    say::hint("syncing this file would delete the omitted znodes, unless they are listed in `protect` \
-         of [delete]");
+    say::hint(
+        "syncing this file would delete the omitted znodes, unless they are listed in `protect` \
+         of [delete]",
+    );
     Ok(Exit::Error)
 }
 

@@ -44,9 +44,7 @@ pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
     let path = absolute(&options.path)?;
     if options.raw {
         if global.json {
-            return Err(Problem::usage(
-                "--raw cannot be combined with --json",
-            ));
+            return Err(Problem::usage("--raw cannot be combined with --json"));
         }
         let data = block_on(on_session(&connection, async |session| data(session, path).await))?;
         print_bytes(&data)?;

@@ -23,8 +23,8 @@ const EXAMPLES: &str = "Examples:
 
 /// List past deployments, heals and edits
 ///
-/// The last 100 deployments and the last 100 other operations are kept, in one numbering. With --json each also has the commit before it and a
-/// digest of the plan that would undo it.
+/// The last 100 deployments and the last 100 other operations are kept, numbered in one sequence. With --json, each
+/// entry also has the previous commit, the time to converge, and a digest of the plan that would undo it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HistoryArgs {

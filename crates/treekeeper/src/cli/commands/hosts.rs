@@ -30,8 +30,8 @@ const EXAMPLES: &str = "Examples:
 
 /// List the hosts and their versions; drain or remove one
 ///
-/// Agents write below /treekeeper/roster when they start and when they deploy, so that a host that is down is missed.
-/// Whether a sync waits for it is up to `gate` in [hosts].
+/// Agents add their host to the roster in /treekeeper/roster, so a host that is down is listed as missing. `gate`
+/// in [hosts] determines whether a sync waits for it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HostsArgs {

@@ -19,7 +19,7 @@ use crate::cli::{reply, say};
 
 /// Load one tree file into the cluster, without git
 ///
-/// Each znode that the file names gets exactly the properties that it has there.
+/// Each znode in the file gets exactly the properties that the file gives it.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
     /// Tree file, or - for standard input

@@ -11,7 +11,7 @@ use crate::cli::lock_wait::LockWait;
 
 /// Create a symbolic link between znodes
 ///
-/// TARGET is where the link leads, and SOURCE is the path of the link.
+/// TARGET is the znode that the link points to, and SOURCE is the path of the link.
 #[derive(Debug, Args)]
 pub struct LinkArgs {
     /// Target of the link; with a trailing slash, the link's name is appended

@@ -23,8 +23,7 @@ use crate::zk;
 
 /// Run a Nagios-style health check of this host or the cluster
 ///
-/// The exit code is 0 if all is ok, 1 for a warning and 2 if it is critical. The words are those of the original's
-/// monitors.
+/// It exits with 0 for OK, 1 for a warning and 2 for critical.
 #[derive(Debug, Args)]
 pub struct MonitorArgs {
     /// Check all hosts, not only this one

@@ -21,12 +21,13 @@ const EXAMPLES: &str = "Examples:
   treekeeper pause --heal /app --until 30m     pause self-healing of /app for half an hour
   treekeeper resume --sync                     resume automatic syncs now";
 
-/// Hold host deploys, automatic syncs or self-healing
+/// Pause host deploys, automatic syncs or self-healing
 ///
-/// Without --sync or --heal it sets the version in /hosts to False: hosts hold, and the next sync ends the pause without waiting for them to converge.
+/// By default it pauses host deploys, by setting the version in /hosts to False. The next sync ends the pause, and
+/// does not wait for the hosts to converge.
 ///
-/// With --sync or --heal the hosts are left alone: it holds what each `treekeeper serve` of the cluster does by
-/// itself. Such a pause ends by itself, and `treekeeper sync` works meanwhile.
+/// With --sync or --heal, it pauses the automatic work of every `treekeeper serve` on the cluster instead. Such a
+/// pause expires automatically, and does not block `treekeeper sync`.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct PauseArgs {

@@ -228,9 +228,13 @@ fn print_file(file: &Path, may_be_applied: bool) {
     let shown = printable(&shown);
     say::say(&match may_be_applied {
         true => {
-            format!("Saved: `treekeeper apply {shown}` applies exactly this plan, unless the \
-                 cluster changes first.")
+            format!(
+                "Saved: `treekeeper apply {shown}` applies exactly this plan, unless the \
+                 cluster changes first."
+            )
         }
-        false => format!("Saved to {shown}, but `treekeeper apply {shown}` would be blocked now, like a sync."),
+        false => {
+            format!("Saved to {shown}, but `treekeeper apply {shown}` would be blocked now, like a sync.")
+        }
     });
 }

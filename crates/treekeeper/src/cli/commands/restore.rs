@@ -30,9 +30,9 @@ const EXAMPLES: &str = "Examples:
 
 /// Restore znodes from the backup of an operation
 ///
-/// Shows the plan and applies it under the cluster lock. The znodes get their saved data and ACLs, and the
-/// data that this overwrites are backed up in turn. Daemons do not heal the restored paths for an hour:
-/// commit them (`treekeeper capture`), or list them in [ownership], to keep them.
+/// It shows the plan and applies it under the cluster lock. The znodes get their saved data and ACLs, and any data
+/// that this overwrites is backed up in turn. Self-healing skips the restored paths for an hour; to keep them,
+/// commit them (`treekeeper capture`) or list them in [ownership].
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RestoreArgs {

@@ -31,9 +31,9 @@ const EXAMPLES: &str = "Examples:
 
 /// Deploy an earlier commit, and pin the cluster to it
 ///
-/// A rollback is a sync like any other, with the same plan, gates and lock, to a commit that may be older
-/// than the deployed one. It shows its plan before it applies it. From then on a plain sync is refused, so
-/// that the branch does not bring back what the rollback removed; `unpin` lifts that.
+/// A rollback uses the same plan, gates and lock as a sync, but accepts a commit that is older than the deployed
+/// one. It shows the plan before applying it. The pin then blocks plain syncs, so that the branch does not undo the
+/// rollback; `unpin` removes it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RollbackArgs {

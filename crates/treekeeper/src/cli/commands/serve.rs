@@ -43,18 +43,17 @@ const ENDING_MAX: Duration = Duration::from_secs(10);
 
 /// Deploy every push, watch for drift, and serve the dashboard
 ///
-/// It asks git at every --poll, and at once when a webhook is received at /hooks/git ([webhook] in the
-/// configuration). Refusals, such as hosts that have not converged, are retried; what is wrong with ZooKeeper or
-/// git is reported once, and retried for ever. It exits with 0 when asked to end, after the transaction in flight.
+/// It fetches from git every --poll, and immediately when a webhook arrives at /hooks/git ([webhook] in the machine
+/// configuration). It retries blocked syncs. It reports a ZooKeeper or git error once, and retries indefinitely. On
+/// shutdown, it finishes the transaction in flight and exits with 0.
 ///
-/// Any number of replicas may follow one branch: one leads, and the others look, report and wait to replace it.
+/// You can run any number of replicas: one is the leader, and the others are on standby.
 ///
-/// SIGHUP makes it read the configuration again; one that can't be used changes nothing. Only another `listen` needs a
-/// restart. Files with tokens, secrets and certificates are read again whenever they change.
+/// SIGHUP reloads the configuration; an invalid one is ignored. Only a change to `listen` requires a restart.
+/// Token, secret and certificate files are reloaded whenever they change.
 ///
-/// It answers at http://127.0.0.1:7070: with a page that shows the state of the cluster, and with /livez, /readyz,
-/// /metrics and /api/v1/status. Without --tokens only this machine can ask, and only read; `treekeeper token new`
-/// makes tokens.
+/// It serves the dashboard, /livez, /readyz, /metrics and /api/v1 at http://127.0.0.1:7070. Without --tokens,
+/// access is read-only and local; `treekeeper token new` creates tokens.
 #[derive(Debug, Args)]
 pub struct ServeArgs {
     /// Address to listen on; port 0 picks a free one [default: 127.0.0.1:7070]
@@ -225,7 +224,8 @@ impl Running {
     fn take(&self, configured: Configured) -> Result<(), Problem> {
         if configured.listen != self.listen {
             let (old, new) = (self.listen, configured.listen);
-            let text = format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
+            let text =
+                format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
             return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
         }
         self.handle.configure(configured.settings);

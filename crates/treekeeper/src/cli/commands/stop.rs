@@ -13,7 +13,7 @@ use crate::cli::server::ServerArgs;
 
 /// Block all syncs and host deploys (ALL STOP)
 ///
-/// It sets the version in /hosts to None. `treekeeper resume` ends it.
+/// It sets the version in /hosts to None. `treekeeper resume` lifts the stop.
 #[derive(Debug, Args)]
 pub struct StopArgs {
     #[command(flatten)]

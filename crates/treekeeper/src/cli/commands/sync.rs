@@ -23,7 +23,7 @@ use crate::zk::SessionOptions;
 
 /// Deploy the newest commit to the cluster
 ///
-/// With --server the leading daemon runs it, and --revision and every override need the role admin.
+/// With --server, the leader runs the sync; --revision and all overrides then require the admin role.
 #[derive(Debug, Args)]
 pub struct SyncArgs {
     /// Show the plan without applying it

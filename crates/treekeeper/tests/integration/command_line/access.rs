@@ -358,19 +358,19 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
     };
     assert_snapshot!(refusal("'closed'"), @r#"
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:7: invalid value for acl
-    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['ip:10.0.0.0/8:cdrwa', 'world:anyone:r']"), @r#"
     error[TK1110]: acl in [auth] locks treekeeper out: it could not change or delete the znodes that it creates
-    hint: give its identity cdrwa, such as with "auth::cdrwa" and credentials
+    hint: grant cdrwa to its identity, for example with "auth::cdrwa" and credentials
     "#);
     assert_snapshot!(refusal("['digest:bob:r', 'auth::cdrwa']"), @r#"
     error[TK1110]: acl in [auth] has "digest:bob:r": the id for digest must be USER:HASH, as `getAcl` shows it
-    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
     assert_snapshot!(refusal("['world:anyone:x']"), @r#"
     error[TK1110]: acl in [auth] has "world:anyone:x": permissions must be letters from cdrwa
-    hint: acl is "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
+    hint: acl must be "inherit", "open", "creator", or a list such as ["world:anyone:r", "auth::cdrwa"]
     "#);
 }
 

@@ -187,7 +187,7 @@ fn snapshots_that_cannot_be_taken_or_read_are_reported() {
     let scene = scene();
     let snapshot = |arguments: &[&str], status| scene.refusal(&[&["export"], arguments].concat(), status);
     assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and is never part of a plan");
-    assert_snapshot!(snapshot(&["/nowhere", "--snapshot", "x"], 1), @"error[TK1106]: there is no znode /nowhere");
+    assert_snapshot!(snapshot(&["/nowhere", "--snapshot", "x"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(snapshot(&["--snapshot", "/nowhere/x"], 1), @r"
     error[TK1209]: cannot write /nowhere/x: No such file or directory (os error 2)
     hint: choose a file in a writable directory: `treekeeper export --snapshot FILE`

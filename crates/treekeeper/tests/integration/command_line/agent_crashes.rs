@@ -288,7 +288,7 @@ fn a_lock_outlives_the_session_of_a_host_that_deploys() {
     let _first = Foreground::start(&one, &["agent"]);
     wait("the deploy", || scene.treekeeper.home().join("busy").exists());
     let mut second = Foreground::start_with_messages(&two, &["agent"]);
-    second.line_with("another host is first");
+    second.line_with("waiting in the deploy queue");
     expire(&scene, &one);
     second.line_with("a host with the same lock may still be deploying: web-1");
     scene.treekeeper.file("go", "");
@@ -315,7 +315,7 @@ fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
     drop(killed);
     let said = web.run(&["agent", "--once"]).expect(0).stderr;
     assert!(
-        said.contains("its session continues") && !said.contains("waits"),
+        said.contains("resuming its session") && !said.contains("waits"),
         "{said}"
     );
 }
@@ -392,7 +392,7 @@ fn prometheus_gets_the_number_of_deploys() {
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     let web = configured(&scene, "web-1", "deploy = ['true']\nmetrics = '127.0.0.1:0'");
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
-    let line = agent.line_with("metrics are at");
+    let line = agent.line_with("serving metrics at");
     let address = line
         .split("http://")
         .nth(1)

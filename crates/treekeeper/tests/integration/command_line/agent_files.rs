@@ -97,7 +97,7 @@ fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
     let failed = web.run(&["agent", "--once"]).expect(1);
     assert_snapshot!(words(&scene, &web, &failed.stderr), @"
     deploying <second short>
-    warning: <second short> could not be deployed: HOME/shop.conf is refused: /bin/sh exited with code 1
+    warning: <second short> could not be deployed: HOME/shop.conf failed its check: /bin/sh exited with code 1
     warning: raised ALL STOP, so no other host deploys this version
     error: the version could not be deployed
     ");
@@ -201,17 +201,17 @@ fn what_can_not_work_is_refused_before_the_host_is_registered() {
     ];
     assert_snapshot!(lines.concat(), @r#"
     error[TK1110]: [agent] has no `deploy` command
-    hint: name the program that deploys a version: deploy = ["/usr/local/bin/deploy"]; it reads the version from TREEKEEPER_VERSION
+    hint: set the program that deploys a version: deploy = ["/usr/local/bin/deploy"]; it reads the version from TREEKEEPER_VERSION
     error[TK1110]: [agent] names the command /nowhere/deploy, which does not exist
     hint: use the path of a program that this user can execute; it is started without a shell
     error[TK1110]: [agent] names the command no-such-program, which does not exist
     hint: use the path of a program that this user can execute; it is started without a shell
     error[TK1110]: lock in [agent] is "shop", not a path such as "/shop"
-    error[TK1110]: metrics in [agent] is "0.0.0.0:9110", not a port of this machine such as "127.0.0.1:9110"
+    error[TK1110]: metrics in [agent] is "0.0.0.0:9110", not a loopback address such as "127.0.0.1:9110"
     error[TK1110]: HOME/x in [[agent.file]] is from "shop", which is not a znode below /
     error[TK1110]: HOME/x in [[agent.file]] has no `template`
     error[TK1110]: HOME/x in [[agent.file]] has a `template`, but its format does not use one
-    error[TK1110]: HOME/x in [[agent.file]] has the mode "999", not one such as "0640"
+    error[TK1110]: HOME/x in [[agent.file]] has the mode "999", not an octal mode such as "0640"
     error: HOME/shop.jinja:2: syntax error: unexpected end of block
     error: HOME/shop.jinja:1: unknown filter: filter shout is unknown
     error: cannot read HOME/none.jinja: No such file or directory (os error 2)

@@ -94,21 +94,18 @@ fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
     wait("the deploy", || host(&scene, "web-1")["version"].is_string());
     let monitor = |status| words(&scene, &web, &web.run(&["monitor"]).expect(status).stdout);
     web.file("shop.env", "edited");
-    assert_eq!(
-        monitor(1),
-        "<first>; HOME/shop.env was modified\n"
-    );
+    assert_eq!(monitor(1), "<first>; HOME/shop.env was modified\n");
 
     web.file("refuse", "");
     agent.signal("-HUP");
     wait("the report", || host(&scene, "web-1")["repair_error"].is_string());
-    assert!(monitor(1).contains("not repaired: HOME/shop.env is refused"));
+    assert_snapshot!(monitor(1), @"<first>; cannot repair the files: HOME/shop.env failed its check: /bin/sh exited with code 1");
     assert_ne!(scene.session.json("/hosts")["version"], Value::Null);
 
     remove(&web, "refuse");
     web.configure("nonsense");
     agent.signal("-HUP");
-    agent.line_with("the previous one stays");
+    agent.line_with("the previous one remains in effect");
     wait("the repair", || host(&scene, "web-1")["repair_error"].is_null());
     assert_eq!(text(&web, "shop.env"), PORT_80);
 

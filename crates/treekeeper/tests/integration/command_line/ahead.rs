@@ -13,14 +13,14 @@ fn status_says_how_far_the_branch_is_ahead() {
             .lines()
             .find(|line| line.starts_with("branch"))
             .unwrap_or_default();
-        line.split(" as of ").next().unwrap_or_default().to_owned()
+        line.split(" (fetched ").next().unwrap_or_default().to_owned()
     };
-    assert_snapshot!(branch(&[]), @"branch    is deployed,");
+    assert_snapshot!(branch(&[]), @"branch    up to date");
     scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
     scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(branch(&[]), @"branch    is deployed,");
-    assert_snapshot!(branch(&["--fetch"]), @"branch    2 commits ahead, at <third short>,");
-    assert_snapshot!(branch(&[]), @"branch    2 commits ahead, at <third short>,");
+    assert_snapshot!(branch(&[]), @"branch    up to date");
+    assert_snapshot!(branch(&["--fetch"]), @"branch    2 commits ahead, at <third short>");
+    assert_snapshot!(branch(&[]), @"branch    2 commits ahead, at <third short>");
     scene.treekeeper.run(&["status", "--exit-code"]).expect(2);
     scene.treekeeper.run(&["sync"]).expect(0);
     scene.treekeeper.run(&["status", "--exit-code"]).expect(0);

@@ -52,7 +52,7 @@ fn tls(ca: &str) -> String {
 fn turned_away(scene: &Scene, auth: &str, arguments: &[&str]) -> String {
     for seconds in [3, 10, 30, PATIENCE] {
         let said = run(scene, &within(seconds, auth), arguments, 1);
-        if !said.contains("no answer within") {
+        if !said.contains("no response within") {
             return said;
         }
     }
@@ -303,13 +303,13 @@ fn open_acls_when_they_are_asked_for() {
 fn settings_that_contradict_each_other() {
     let scene = Scene::new();
     let said = |config: &str| run(&scene, config, &["tree"], 1);
-    assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: [auth] says acl = "creator", but there are no credentials to be the creator"#);
+    assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: acl = "creator" in [auth] requires credentials"#);
     assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable for digest of [auth] is not set");
     assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\n"), @"error[TK1110]: the secret of [auth] digest is not of the form user:password");
     assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\nsasl = { env = 'HOME' }\n"), @"error[TK1110]: [auth] sets both digest and sasl: use only one");
     assert_snapshot!(said(&format!("[auth]\ndigest = 'keeper:{CANARY}'\n")), @r#"
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
-    hint: name where the secret is: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
+    hint: refer to the secret instead: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
 

@@ -51,7 +51,7 @@ fn a_syntax_error_in_one_of_ten_files() {
       |   ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -62,7 +62,7 @@ fn several_errors_are_all_reported() {
         ("b.zk", "/b\n  x = 1\n  x = 2\n/b\n"),
         ("c.zk", "n = 1\n"),
     ];
-    assert_snapshot!(refused(&files), @r"
+    assert_snapshot!(refused(&files), @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
     error[TK0103]: the indentation matches no earlier line
@@ -76,22 +76,22 @@ fn several_errors_are_all_reported() {
      --> b.zk:3:3
       |
     3 |   x = 2
-      |   ^ again here
+      |   ^ defined again here
      ::: b.zk:2:3
       |
     2 |   x = 1
-      |   - first here
+      |   - first defined here
       = help: keep one of the two lines
 
     error[TK0105]: the znode /b is already defined
      --> b.zk:4:1
       |
     4 | /b
-      | ^^ again here
+      | ^^ defined again here
      ::: b.zk:1:1
       |
     1 | /b
-      | -- first here
+      | -- first defined here
       = help: merge the two definitions
 
     error[TK0107]: this property does not belong to a znode
@@ -101,7 +101,7 @@ fn several_errors_are_all_reported() {
       | ^^^^^
       = help: indent it below its znode; the root cannot have properties
 
-    error: the tree files have 4 errors; nothing was written
+    error: found 4 errors in the files; nothing was written
     ");
 }
 
@@ -121,7 +121,7 @@ fn one_root_in_two_files() {
       | -- first defined here
       = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -157,7 +157,7 @@ fn reserved_roots() {
       | ^^^^^^ cannot be defined in a tree file
       = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -170,11 +170,11 @@ fn a_symbolic_link_named_like_a_tree_file_is_never_opened() {
         scene.repository.git(&["commit", "--quiet", "--message", "link"]);
     });
     assert!(!said.contains("canary"), "{said}");
-    assert_snapshot!(said, @r"
+    assert_snapshot!(said, @"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1207]: b.zk is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link b.zk
+    hint: replace the link b.zk with the file itself
     ");
 }
 
@@ -229,7 +229,7 @@ fn a_file_that_is_not_utf8() {
       |        ^
       = help: save the file as UTF-8
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -266,7 +266,7 @@ fn names_that_the_server_refuses() {
       |     ^^^^^^^^
       = help: ZooKeeper rejects control characters and characters above U+D7FF, except U+F900 to U+FFEF; treekeeper also rejects characters that hide or reorder text
 
-    error: the tree files have 4 errors; nothing was written
+    error: found 4 errors in the files; nothing was written
     "#);
 }
 
@@ -286,7 +286,7 @@ fn data_over_the_limit() {
       |   ^^
       = help: spread the properties over several znodes, or raise `limits.node_data_bytes`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -304,7 +304,7 @@ fn a_line_over_the_limit() {
       |   ^
       = help: split the value over several properties, or raise `limits.line_bytes`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -327,7 +327,7 @@ fn code_in_a_value_is_never_run() {
       |       ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
       = help: use only literal values and operators
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     assert!(!written.exists());
 }
@@ -344,7 +344,7 @@ fn numbers_that_would_never_end() {
       |       ^^^^^^^
       = help: write the value itself instead of computing it, or make it smaller
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -369,7 +369,7 @@ fn overlays_that_contradict_each_other() {
       |   - first set here
       = help: set the property in only one of the two files
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }
 
@@ -387,7 +387,7 @@ fn force_does_not_lift_a_wrong_file() {
       | ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     let planned = scene.treekeeper.run(&["plan"]).expect(1);
     assert_snapshot!(scene.both(&planned), @r"
@@ -398,7 +398,7 @@ fn force_does_not_lift_a_wrong_file() {
       | ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     let dry = scene.treekeeper.run(&["sync", "--dry-run"]).expect(1);
     assert_snapshot!(scene.both(&dry), @r"
@@ -411,6 +411,6 @@ fn force_does_not_lift_a_wrong_file() {
       | ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
 }

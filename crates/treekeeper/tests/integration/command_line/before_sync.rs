@@ -31,7 +31,7 @@ fn a_command_gets_the_plan_before_the_first_write() {
 fn a_command_that_does_not_succeed_refuses_the_sync() {
     let refusal = |script, keys| scene(script, keys).refusal(&["sync", "--quiet"], 3);
     assert_snapshot!(refusal("echo n is too large; echo token=abc >&2; exit 9", ""), @"
-    refused[TK1021]: the [[before_sync]] command sh ended with exit status: 9
+    refused[TK1021]: the [[before_sync]] command sh failed with exit status: 9
       n is too large
       token=•••
     hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration

@@ -129,9 +129,9 @@ fn drift_and_what_is_not_deployed_yet_are_reported() {
     live    missing: `treekeeper sync --repair` repairs it
     ");
     let third = scene.commit("third", &[("a.zk", BASE), ("o.zkx", "/crm\n  threads = 3\n")]);
-    assert_snapshot!(live(&["/crm", "threads", "--revision", &third]), @r"
+    assert_snapshot!(live(&["/crm", "threads", "--revision", &third]), @"
     synced  not yet
-    live    not so
+    live    differs
     ");
 }
 
@@ -168,7 +168,7 @@ fn what_no_file_defines_is_reported() {
 #[test]
 fn what_is_nowhere_is_refused() {
     let scene = scene();
-    assert_snapshot!(scene.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
+    assert_snapshot!(scene.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(scene.refusal(&["blame", "/crm", "colour"], 1), @r"
     error[TK1119]: /crm has no property colour, either in the files or live
     hint: list its properties with `treekeeper blame /crm`

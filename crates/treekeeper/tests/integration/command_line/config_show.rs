@@ -16,15 +16,15 @@ fn shown(treekeeper: &Treekeeper, arguments: &[&str]) -> String {
 #[test]
 fn without_files_everything_is_a_default() {
     assert_snapshot!(shown(&Treekeeper::offline(), &["config", "show"]), @r#"
-    # /etc/treekeeper/treekeeper.toml: not there
-    # HOME/.config/treekeeper/treekeeper.toml: not there
+    # /etc/treekeeper/treekeeper.toml: not found
+    # HOME/.config/treekeeper/treekeeper.toml: not found
     zookeeper = "127.0.0.1:2181"                 # default
     overlay = "merge"                            # default
     lock = "zktools"                             # default
     lock_wait = "0s"                             # default
     bump = "commit"                              # default
     repair = false                               # default
-    # on_drift                                   # not set: "overwrite", and "keep" for a daemon that reports drift
+    # on_drift                                   # not set: "overwrite", or "keep" for a daemon that reports drift
     mount = []                                   # default
     after_sync = []                              # default
     before_sync = []                             # default
@@ -32,8 +32,8 @@ fn without_files_everything_is_a_default() {
     notify = []                                  # default
 
     [git]
-    # url                                        # not set: commands that read the repository need it
-    # branch                                     # not set: the branch that the remote's HEAD names
+    # url                                        # not set: required by commands that read the repository
+    # branch                                     # not set: the remote's default branch
     path = "."                                   # default
     # mirror                                     # not set: in the user's state directory, one for each repository
     history = "fast-forward"                     # default
@@ -42,9 +42,9 @@ fn without_files_everything_is_a_default() {
     environment = []                             # default
 
     [hosts]
-    # path                                       # not set: the znode that the cluster names, else /hosts
+    # path                                       # not set: the recorded znode, or else /hosts
     gate = "live"                                # default
-    # missing_after                              # not set: until it is back, drained or removed
+    # missing_after                              # not set: until it returns, or is drained or removed
     min = 0                                      # default
     list = []                                    # default
     canary = []                                  # default
@@ -96,7 +96,7 @@ fn without_files_everything_is_a_default() {
     acl = "inherit"                              # default
 
     # [auth.tls]
-    # ca                                         # not set: no TLS, or the system's authorities
+    # ca                                         # not set: no TLS, or the system's certificate authorities
     # certificate                                # not set: no client certificate
     # key                                        # not set: no client certificate
 
@@ -108,7 +108,7 @@ fn without_files_everything_is_a_default() {
     session_timeout = "10s"                      # default
     sync = "auto"                                # default
     drift = "report"                             # default
-    # tokens                                     # not set: this machine may read, and nobody may do more
+    # tokens                                     # not set: the dashboard and API are read-only and local
     hosts = []                                   # default
     allow_plaintext = false                      # default
     # base_path                                  # not set
@@ -119,13 +119,13 @@ fn without_files_everything_is_a_default() {
     # key                                        # not set: plain HTTP
 
     [agent]
-    # host                                       # not set: the machine's name
+    # host                                       # not set: the machine's host name
     # role                                       # not set
     run_directory = "/var/lib/treekeeper/agent"  # default
     deploy = []                                  # default
     after = []                                   # default
     timeout = "600s"                             # default
-    # lock                                       # not set: hosts don't wait for each other
+    # lock                                       # not set: hosts do not wait for each other
     retries = 0                                  # default
     retry_pause = "10s"                          # default
     on_failure = "stop"                          # default
@@ -135,15 +135,15 @@ fn without_files_everything_is_a_default() {
     file = []                                    # default
 
     [commit_status]
-    # forge                                      # not set: no statuses
-    # url                                        # not set: the forge's own address
-    # token                                      # not set: statuses need it
-    # repository                                 # not set: the one that git.url names
+    # forge                                      # not set: no commit statuses
+    # url                                        # not set: the forge's public address
+    # token                                      # not set: required for commit statuses
+    # repository                                 # not set: taken from git.url
     success = "converged"                        # default
     # link                                       # not set
 
     [webhook]
-    # secret                                     # not set: no webhook is accepted
+    # secret                                     # not set: all webhooks are rejected
     # previous                                   # not set
     "#);
 }
@@ -223,7 +223,7 @@ fn a_wrong_file_is_reported_as_everywhere() {
     assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
     assert_snapshot!(output.stderr.replace(&home(&treekeeper), "HOME"), @r#"
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:10: invalid value in [auth]; it is not shown because it may be a secret
-    hint: name where the secret is: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
+    hint: refer to the secret instead: `digest = { file = "/path" }` or `digest = { env = "NAME" }`
     "#);
 }
 
@@ -265,7 +265,7 @@ fn a_check_reports_everything_that_cannot_be_used() {
     );
     let said = treekeeper.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @r#"
-    warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
+    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
     error[TK1110]: lock_wait = "long" is not a duration such as "30s"
     error[TK1201]: refused the git URL "ftp://git.example.com/trees.git": its scheme is not supported; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path
     error[TK1110]: serve.poll and serve.rescan must be at least 1s
@@ -275,17 +275,17 @@ fn a_check_reports_everything_that_cannot_be_used() {
     let treekeeper = treekeeper.with_environment("TREEKEEPER_REPAIR", "yes");
     let said = treekeeper.run(&["config", "check"]).expect(1).stderr;
     assert_snapshot!(said, @r#"
-    warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
-    error[TK1110]: TREEKEEPER_REPAIR in the environment: repair takes true or false, not "yes"
+    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
+    error[TK1110]: TREEKEEPER_REPAIR in the environment: repair must be true or false, not "yes"
     "#);
     let secret = treekeeper
         .with_environment("TREEKEEPER_REPAIR", "")
         .with_environment("TREEKEEPER_AUTH_DIGEST", "ada:hunter2");
     let said = secret.run(&["config", "check"]).expect(1).stderr;
-    assert_snapshot!(said, @r#"
-    warning: TREEKEEPER_GIT_URI in the environment sets no key: `treekeeper config example` lists them
+    assert_snapshot!(said, @"
+    warning: the environment variable TREEKEEPER_GIT_URI matches no key: `treekeeper config example` lists the keys
     error[TK1110]: TREEKEEPER_AUTH_DIGEST in the environment: invalid value for auth.digest; it is not shown because it may be a secret
-    "#);
+    ");
 }
 
 #[test]

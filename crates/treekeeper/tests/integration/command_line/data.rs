@@ -43,11 +43,11 @@ fn what_is_not_there_is_reported() {
     assert_snapshot!(scene.refusal(&["get", "/loop", "bad"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
     assert_snapshot!(scene.refusal(&["resolve", "/loop/a"], 1), @"error[TK1118]: circular links: /loop/a -> /loop/b -> /loop/a");
     assert_snapshot!(scene.refusal(&["resolve", "/app/nothing"], 1), @"error[TK1106]: there is no znode /app/nothing");
-    assert_snapshot!(scene.refusal(&["tree", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
-    assert_snapshot!(scene.refusal(&["export", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
+    assert_snapshot!(scene.refusal(&["tree", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
+    assert_snapshot!(scene.refusal(&["export", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(scene.refusal(&["get", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
     assert_snapshot!(scene.refusal(&["tree", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
-    assert_snapshot!(scene.refusal(&["tree", "/a//b"], 1), @"error[TK1106]: there is no znode /a/b");
+    assert_snapshot!(scene.refusal(&["tree", "/a//b"], 1), @"error[TK1106]: znode /a/b does not exist");
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn an_import_is_refused_like_a_sync() {
       |   ^^^^^^^^^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     assert_snapshot!(import("/hosts\n", &[], 1), @"
     error[TK0301]: the top-level znode /hosts is reserved
@@ -234,7 +234,7 @@ fn an_import_is_refused_like_a_sync() {
       | ^^^^^^ cannot be defined in a tree file
       = help: choose another name; the reserved names are /zookeeper, /keeper, /treekeeper, /hosts, /ZktoolsLocks, /hosts-lock, /agent-locks
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     assert_snapshot!(import("/x\n", &["--at", "/hosts"], 3), @"refused[TK1010]: /hosts is reserved and cannot be edited");
     assert_snapshot!(import("/x\n", &["--at", "/nowhere"], 1), @"error[TK1113]: /nowhere does not exist, and no file defines it");
@@ -277,8 +277,7 @@ fn an_import_has_the_delete_budget() {
     let file = scene.treekeeper.file("f.zk", "/a\n");
     let file = file.to_str().unwrap();
     assert_snapshot!(scene.refusal(&["import", file, "--trim"], 3), @"
-    refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 30 of 31 znodes, 97 %
+    refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
     ");
     assert_snapshot!(scene.said(&["import", file, "--trim", "--allow-delete", "30"]), @"

@@ -150,7 +150,7 @@ fn an_address_that_is_none_or_taken_is_reported() {
 fn a_directory_that_cannot_be_imported_starts_no_server() {
     let offline = Treekeeper::offline();
     let import = |directory: &str| refusal(&offline, &["--listen", "127.0.0.1:0", "--import", directory], 1);
-    assert_snapshot!(import("nowhere"), @"error[TK1209]: couldn't stat nowhere: No such file or directory (os error 2)");
+    assert_snapshot!(import("nowhere"), @"error[TK1209]: cannot stat nowhere: No such file or directory (os error 2)");
     assert_snapshot!(import(&offline.home().display().to_string()), @"
     error[TK1210]: no tree files in HOME
     hint: pass their directory; tree files end in .zk or .zkx, in lower case
@@ -175,7 +175,7 @@ fn a_directory_that_cannot_be_imported_starts_no_server() {
       | -- first defined here
       = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
-    error: the tree files have 2 errors; no server was started
+    error: found 2 errors in the files; no server was started
     ");
 }
 

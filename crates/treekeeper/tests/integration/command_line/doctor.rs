@@ -83,9 +83,9 @@ fn a_cluster_that_was_never_synced_is_well() {
     ok new znodes: anyone can read and change them
     ok quotas: none on managed top-level znodes
     ok lock style: zktools
-    ok syncers: no other is seen
+    ok syncers: no other syncer found
     ok clock: no znode has a timestamp in the future
-    ok request size: 524288 bytes, the largest transaction, get through
+    ok request size: the server accepts 524288 bytes, the size of the largest transaction
     ");
 }
 
@@ -102,9 +102,9 @@ fn a_synced_cluster_is_well() {
     ok new znodes: anyone can read and change them
     ok quotas: none on managed top-level znodes
     ok lock style: zktools, like earlier syncs
-    ok syncers: no other is seen
+    ok syncers: no other syncer found
     ok clock: no znode has a timestamp in the future
-    ok request size: 524288 bytes, the largest transaction, get through
+    ok request size: the server accepts 524288 bytes, the size of the largest transaction
     ");
     let text = scene
         .treekeeper
@@ -142,7 +142,7 @@ fn what_would_refuse_a_sync_fails() {
     assert_snapshot!(ill.join("\n"), @r#"
     fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     warning open ACLs: anyone can change /, /hosts, /treekeeper/state | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
-    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or change it once no other syncer takes the old one: `treekeeper sync --adopt`
+    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock
     fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | if it is no longer needed, run `treekeeper lock break NODE`
     "#);
 }
@@ -159,7 +159,7 @@ fn other_syncers_are_seen() {
     assert_snapshot!(line(&reported(&scene, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
     lock.release();
     scene.session.create("/hosts-lock", b"");
-    assert_snapshot!(line(&reported(&scene, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | while such a syncer is about: `lock = "both"`; when there is none any more, delete that node"#);
+    assert_snapshot!(line(&reported(&scene, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
 }
 
 #[test]

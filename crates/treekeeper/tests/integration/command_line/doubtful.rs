@@ -87,11 +87,11 @@ fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
     assert_snapshot!(scene.refusal(&["sync"], 1), @"
     INFO VCS Version: <empty>
     INFO ZK Version: initial
-    error[TK1210]: no tree files in commit <empty short>: A.Zk is not read
+    error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
-    error[TK1210]: no tree files in commit <empty short>: A.Zk is not read
+    error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
     // Where an earlier commit had some, their znodes become orphans, as ever.
@@ -115,7 +115,7 @@ fn what_git_left_in_place_of_a_file_is_one_error() {
       | ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
       = help: commit the file itself: remove *.zk and *.zkx from .gitattributes, and add the files again
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     let sides = "/b\n  n = 1\n<<<<<<< HEAD\n  /c\n||||||| 1a2b3c4\n=======\n  /c\n    x = 1\n  n = 2\n>>>>>>> topic\n  ?\n";
     treekeeper.file("trees/b.zk", sides);
@@ -127,7 +127,7 @@ fn what_git_left_in_place_of_a_file_is_one_error() {
       | ^^^^^^^^^^^^
       = help: resolve the conflict, and remove the <<<<<<<, ======= and >>>>>>> lines
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     // Someone removed only the first of the marks.
     treekeeper.file("trees/b.zk", "/b\n  n = 1\n=======\n  n = 2\n>>>>>>> topic\n");

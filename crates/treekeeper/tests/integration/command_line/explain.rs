@@ -10,12 +10,11 @@ use crate::support::treekeeper::Treekeeper;
 #[test]
 fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
     let treekeeper = Treekeeper::offline();
-    assert_snapshot!(treekeeper.stdout(&["explain", "TK0302"]), @r"
-    TK0302 root-twice: a top-level node that two .zk files define
+    assert_snapshot!(treekeeper.stdout(&["explain", "TK0302"]), @"
+    TK0302 root-twice: two .zk files define the same top-level node
 
-    A `.zk` file owns the top-level znodes that it defines: what it does not name
-    there is deleted. Two owners would delete each other's znodes, as they did in
-    the original.
+    A `.zk` file owns its top-level znodes: a sync deletes anything under them that
+    the file does not define. Two owners would delete each other's znodes.
 
     Wrong, a.zk:
 
@@ -37,13 +36,12 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
         /crm
           /providers
 
-    Fix: merge the two definitions, or rename one file to `.zkx` to lay it over the
-    other.
+    Fix: merge the definitions, or rename one file to `.zkx` to make it an overlay.
     ");
-    assert_snapshot!(treekeeper.stdout(&["explain", "tk0404"]), @r"
-    TK0404 path-too-long: a path longer than limits.path_bytes
+    assert_snapshot!(treekeeper.stdout(&["explain", "tk0404"]), @"
+    TK0404 path-too-long: a path exceeds limits.path_bytes
 
-    A path is sent with every request about its node, and locks and hosts add to it.
+    Every request for a node includes its path, and locks and hosts append to it.
 
     Wrong, with limits.path_bytes = 10:
 
@@ -55,7 +53,8 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
         /crm
           /hosts
 
-    Fix: shorten the names, or raise `path_bytes` in `[limits]` of treekeeper.toml.
+    Fix: shorten the names, or raise `limits.path_bytes` in the machine
+    configuration.
     ");
 }
 
@@ -64,25 +63,24 @@ fn a_refusal_is_found_by_its_name() {
     let treekeeper = Treekeeper::offline();
     let page = treekeeper.stdout(&["explain", "delete-budget"]);
     assert_snapshot!(page, @"
-    TK1007 delete-budget: the plan deletes more znodes than the policy allows (exit code 3)
+    TK1007 delete-budget: the plan exceeds the delete budget (exit code 3)
 
-    Most mass deletions are accidents: a file that was renamed, a directory that
-    moved, a merge that lost half of the tree. A plan is refused if it deletes more
-    than `znodes_max` of `[delete]` in all, or more than 20 znodes and more than
-    `percent_max` percent of any one top-level znode. Properties that it removes
-    from znodes that stay count in the same way: more than 20 and more than
-    `percent_max` percent of those of a top-level znode.
+    Most mass deletions are accidents, such as a renamed file, a moved directory or
+    a bad merge. A plan is refused if it deletes more than `delete.znodes_max`
+    znodes in total, or more than 20 znodes and more than `percent_max` percent of
+    any one top-level znode. The second limit also applies to properties removed
+    from the remaining znodes.
 
     Example:
 
         $ treekeeper sync
-        refused[TK1007]: the plan deletes 40 znodes, the budget is 100 in all and 30 % of a top-level znode
+        refused[TK1007]: the plan deletes 98% of /crm (40 of 41 znodes); the limit is 30%
           /web: 40 of 50 znodes, 80 %
-        hint: read the plan (`treekeeper plan`), then allow it once: add `--allow-delete 40` to `treekeeper sync`
+        hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 40` to allow it once
 
-    Fix: read the plan; if all of it is intended, allow it once with `--allow-delete
-    N`, where N is the number of deletions or of removed properties, whichever is
-    greater.
+    Fix: review the plan. If the deletions are intended, allow them once with
+    `--allow-delete N`, where N is the number of deleted znodes or removed
+    properties, whichever is greater.
     ");
     assert_eq!(treekeeper.stdout(&["explain", "Delete", "budget"]), page);
     assert_eq!(treekeeper.stdout(&["explain", "TK1007"]), page);
@@ -91,142 +89,142 @@ fn a_refusal_is_found_by_its_name() {
 #[test]
 fn without_a_code_all_are_listed() {
     assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @"
-    TK0101  unrecognized-line        a line that is neither a node, a property, a link nor a comment
-    TK0102  bad-link                 a line with an arrow that is no link: no name, no target, or too many words
-    TK0103  indent                   an indent that fits none of the lines above
-    TK0104  below-property           a line that is indented below a property
-    TK0105  duplicate-node           a node that is already defined
-    TK0106  duplicate-property       a property that is already defined
-    TK0107  root-property            a property that belongs to no node
-    TK0108  bad-name                 a name that a server refuses, or that deceives readers
-    TK0109  relative-name            a node called `.` or `..`
-    TK0110  not-utf8                 a file that is not UTF-8
-    TK0111  byte-order-mark          a byte order mark inside a file
-    TK0112  nul-byte                 a NUL byte
-    TK0113  lone-string-value        a lone string_value that is not a byte string
-    TK0114  bytes-beside-properties  a byte string that is not UTF-8 beside other properties
-    TK0115  bad-target               the target of a link that holds a character that moves, hides or reorders text
-    TK0116  lfs-pointer              a pointer of Git LFS in place of the file
-    TK0117  conflict-marker          a merge conflict that was committed unresolved
-    TK0201  syntax                   the value is not an expression, or not a whole one
-    TK0202  name-in-value            the value uses a name; only True, False, None and their JSON forms have a value
-    TK0203  call                     the value calls something; calls are never evaluated
-    TK0204  attribute                the value asks for an attribute; attributes are never evaluated
-    TK0205  unsupported-python       the value uses a part of Python that no value needs
-    TK0206  bad-string               a string of the value is malformed
-    TK0207  bad-number               a number of the value is malformed
-    TK0208  wrong-types              an operator does not take these types
-    TK0209  arithmetic               the value cannot be computed
-    TK0210  format-string            a format string and its arguments do not fit
-    TK0211  missing-key              an index or key is not there
-    TK0212  not-text                 a byte string is not text where text is needed
-    TK0213  value-too-large          the value is larger than a limit allows
-    TK0214  not-json                 the value cannot be stored as JSON
-    TK0215  file-value               a value names a file that it can't be
-    TK0301  reserved-node            a reserved top-level node
-    TK0302  root-twice               a top-level node that two .zk files define
-    TK0303  overlays-differ          a property that two overlays set to different values
-    TK0304  missing-parent           a node written as a path whose parent no file defines
-    TK0305  node-twice               a node that is defined twice, once as a path
-    TK0401  file-too-long            a file longer than limits.file_bytes
-    TK0402  line-too-long            a line longer than limits.line_bytes
-    TK0403  too-deep                 a node deeper than limits.depth
-    TK0404  path-too-long            a path longer than limits.path_bytes
-    TK0405  too-many-nodes           more nodes than limits.znodes
-    TK0406  data-too-long            data of a node longer than limits.node_data_bytes
-    TK0407  child-names-too-long     names of one node's children longer than limits.child_names_bytes
-    TK0408  too-many-errors          more errors than limits.diagnostics
-    TK0501  slash-in-property        a property whose name begins with a slash
-    TK0502  computed-text            a number that operators make from what looks like text
-    TK0503  dangling-link            a link that leads nowhere or in a circle
-    TK0504  conflict-in-text         a text holds both sides of a git conflict
-    TK0505  quotes-in-name           quotes around a name are a part of it
-    TK0580  unparsable               a znode named like JSON, XML or YAML that does not parse
-    TK0581  idle-rule                a validation rule that matches no znode
+    TK0101  unrecognized-line        a line is not a node, property, link or comment
+    TK0102  bad-link                 a link has no name, no target or too many words
+    TK0103  indent                   the indentation matches no earlier line
+    TK0104  below-property           a line is indented under a property
+    TK0105  duplicate-node           a node is defined twice
+    TK0106  duplicate-property       a property is defined twice
+    TK0107  root-property            a property is outside any node
+    TK0108  bad-name                 a name contains an invalid or misleading character
+    TK0109  relative-name            a node is named `.` or `..`
+    TK0110  not-utf8                 a file is not valid UTF-8
+    TK0111  byte-order-mark          a file has a byte order mark in the middle
+    TK0112  nul-byte                 a line contains a NUL byte
+    TK0113  lone-string-value        a lone string_value is not a byte string
+    TK0114  bytes-beside-properties  a node mixes non-UTF-8 bytes with other properties
+    TK0115  bad-target               a link target contains a character that moves, hides or reorders text
+    TK0116  lfs-pointer              a file is a Git LFS pointer
+    TK0117  conflict-marker          a file contains an unresolved merge conflict
+    TK0201  syntax                   a value is not a complete expression
+    TK0202  name-in-value            a value uses a name other than True, False, None or their JSON forms
+    TK0203  call                     a value contains a function call
+    TK0204  attribute                a value accesses an attribute
+    TK0205  unsupported-python       a value uses an unsupported Python feature
+    TK0206  bad-string               a string is malformed
+    TK0207  bad-number               a number is malformed
+    TK0208  wrong-types              an operator does not support these types
+    TK0209  arithmetic               a value cannot be computed
+    TK0210  format-string            a format string does not match its arguments
+    TK0211  missing-key              an index or key does not exist
+    TK0212  not-text                 a byte string is not valid text
+    TK0213  value-too-large          a computed value exceeds a limit
+    TK0214  not-json                 a value cannot be stored as JSON
+    TK0215  file-value               a value refers to a file that cannot be used
+    TK0301  reserved-node            a top-level node is reserved
+    TK0302  root-twice               two .zk files define the same top-level node
+    TK0303  overlays-differ          two overlays set a property to different values
+    TK0304  missing-parent           a node is written as a path, but its parent is not defined
+    TK0305  node-twice               a node is defined twice, once as a path
+    TK0401  file-too-long            a file exceeds limits.file_bytes
+    TK0402  line-too-long            a line exceeds limits.line_bytes
+    TK0403  too-deep                 a node is nested deeper than limits.depth
+    TK0404  path-too-long            a path exceeds limits.path_bytes
+    TK0405  too-many-nodes           the node count exceeds limits.znodes
+    TK0406  data-too-long            a node's data exceeds limits.node_data_bytes
+    TK0407  child-names-too-long     a node's child names exceed limits.child_names_bytes
+    TK0408  too-many-errors          the error count exceeds limits.diagnostics
+    TK0501  slash-in-property        a property name starts with a slash
+    TK0502  computed-text            unquoted text is evaluated as arithmetic
+    TK0503  dangling-link            a link is dangling or circular
+    TK0504  conflict-in-text         a string contains a merge conflict
+    TK0505  quotes-in-name           the quotes become part of the name
+    TK0580  unparsable               a znode with a JSON, XML or YAML extension does not parse
+    TK0581  idle-rule                a validation rule matches no znode
     TK1001  stopped                  the cluster is stopped (exit code 5)
-    TK1002  not-converged            a host has not yet reached the version that it should run (exit code 4)
+    TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)
     TK1004  other-repository         the tree was deployed from another repository (exit code 3)
-    TK1005  other-lock               earlier syncs of this tree took another lock (exit code 3)
-    TK1006  pinned                   the cluster is held at a commit (exit code 3)
-    TK1007  delete-budget            the plan deletes more znodes than the policy allows (exit code 3)
-    TK1008  lock-held                somebody else holds the cluster lock (exit code 6)
-    TK1009  plan-stale               what a plan was made against has changed (exit code 7)
-    TK1010  reserved                 a znode that is not written by hand (exit code 3)
-    TK1012  protected                the plan deletes a znode that is protected (exit code 3)
-    TK1013  no-files                 a commit without tree files would prune everything (exit code 3)
-    TK1014  other-meaning            earlier syncs of this tree read its commits differently (exit code 3)
-    TK1015  not-taken-over           the first sync of a top-level znode would delete what no file names (exit code 3)
-    TK1016  other-hosts              the hosts of this cluster are at another znode than the configured one (exit code 3)
-    TK1017  other-cluster            the plan changes the own znodes of another cluster (exit code 3)
-    TK1018  missing-hosts            hosts that a sync needs are not there (exit code 4)
+    TK1005  other-lock               earlier syncs used a different lock style (exit code 3)
+    TK1006  pinned                   the cluster is pinned to a commit (exit code 3)
+    TK1007  delete-budget            the plan exceeds the delete budget (exit code 3)
+    TK1008  lock-held                another client holds the cluster lock (exit code 6)
+    TK1009  plan-stale               the cluster changed after the plan was made (exit code 7)
+    TK1010  reserved                 a reserved znode cannot be written directly (exit code 3)
+    TK1012  protected                the plan deletes a protected znode (exit code 3)
+    TK1013  no-files                 pruning with no tree files would delete everything (exit code 3)
+    TK1014  other-meaning            earlier syncs used a different path or overlay mode (exit code 3)
+    TK1015  not-taken-over           the first sync of a top-level znode would delete existing data (exit code 3)
+    TK1016  other-hosts              the cluster uses a different hosts znode (exit code 3)
+    TK1017  other-cluster            the plan modifies another cluster's state (exit code 3)
+    TK1018  missing-hosts            required hosts are missing (exit code 4)
     TK1019  drift                    the sync would overwrite drift (exit code 3)
-    TK1020  no-backup                the daemon cannot back up what it would overwrite (exit code 3)
-    TK1021  before-sync              a command of the configuration refused the plan (exit code 3)
-    TK1101  outcome-unknown          nobody could find out whether it was applied (exit code 8)
-    TK1102  session-lost             the ZooKeeper session was lost
-    TK1103  unreachable              no ZooKeeper server could be reached in time
-    TK1104  denied                   an ACL denies it
-    TK1105  auth-failed              the server refused the credentials
-    TK1106  no-node                  there is no such znode
-    TK1107  no-chroot                the chroot of the connection string does not exist
-    TK1108  deadline                 ZooKeeper did not answer in time
-    TK1109  server-refused           the server or the client named another error
-    TK1110  configuration            the configuration cannot be used as it is
-    TK1111  lock-lost                the cluster lock was lost while the plan was being applied
-    TK1112  too-large                one change fits into no transaction
-    TK1113  obstacle                 the plan cannot be applied as the tree is
-    TK1114  hosts-version            `/hosts` says no version that can be understood
-    TK1115  state-unreadable         treekeeper's notes cannot be read
-    TK1116  connection-breaks        the connection broke each time that the plan was sent
-    TK1117  nothing-to-resume        there is no version to put back, or none is missing
-    TK1118  broken-link              a link leads nowhere or in a circle
+    TK1020  no-backup                the daemon cannot create a backup (exit code 3)
+    TK1021  before-sync              a before_sync command rejected the plan (exit code 3)
+    TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
+    TK1102  session-lost             the ZooKeeper session expired
+    TK1103  unreachable              no ZooKeeper server was reachable before the timeout
+    TK1104  denied                   an ACL denied permission
+    TK1105  auth-failed              authentication failed
+    TK1106  no-node                  the znode does not exist
+    TK1107  no-chroot                the chroot in the connection string does not exist
+    TK1108  deadline                 a ZooKeeper request timed out
+    TK1109  server-refused           the server or client reported another error
+    TK1110  configuration            the configuration is invalid
+    TK1111  lock-lost                the cluster lock was lost while applying the plan
+    TK1112  too-large                a change is too large for one transaction
+    TK1113  obstacle                 the plan cannot be applied to the live tree
+    TK1114  hosts-version            `/hosts` has no valid version
+    TK1115  state-unreadable         treekeeper's state cannot be read
+    TK1116  connection-breaks        the connection dropped on every attempt to send the plan
+    TK1117  nothing-to-resume        there is no stop or pause to end, or no version to restore
+    TK1118  broken-link              a link is dangling or circular
     TK1119  no-property              the znode has no such property
-    TK1120  no-way-back              the history does not reach so far
-    TK1121  plan-file                a file is no plan that can be applied
-    TK1122  not-accepted             the server would refuse the plan
-    TK1123  snapshot-file            a file is no snapshot that a plan can be made over
-    TK1124  snapshot-lacks           the snapshot does not hold a znode that the commit defines
-    TK1127  nothing-to-compare       there is nothing to hold the live tree against
-    TK1130  no-candidate             what is to be removed is no candidate of a lock, or another one by now
-    TK1131  interrupted              it was ended before it was done
-    TK1132  no-quorum                servers answer, but they have no quorum
-    TK1133  too-old                  the server does not know a request that treekeeper needs
-    TK1134  anonymous                the servers have no SASL, and the session would be anonymous
-    TK1135  request-dropped          the servers drop requests as large as the plan's
-    TK1136  hosts-too-long           the hosts' znode holds too much besides its version
-    TK1137  not-properties           the znode holds text, not properties
-    TK1138  export-incomplete        no tree file can hold a part of the live tree
-    TK1139  server-setup             the servers are configured in a way that treekeeper cannot work with
-    TK1150  capture-incomplete       some drift could not be written into the working copy
-    TK1151  no-clone                 the working directory is not in a clone of a git repository
-    TK1201  git-argument             a URL, a name or a directory that git is not given
+    TK1120  no-way-back              the history does not go back that far
+    TK1121  plan-file                the plan file is invalid
+    TK1122  not-accepted             the server would reject the plan
+    TK1123  snapshot-file            the snapshot file is invalid
+    TK1124  snapshot-lacks           the snapshot lacks a znode that the commit defines
+    TK1127  nothing-to-compare       there is nothing to compare the live tree with
+    TK1130  no-candidate             the lock candidate does not exist or has changed
+    TK1131  interrupted              the command was interrupted
+    TK1132  no-quorum                the servers respond but have no quorum
+    TK1133  too-old                  the server does not support a required request
+    TK1134  anonymous                SASL is not enabled on the servers
+    TK1135  request-dropped          the servers drop requests of this size
+    TK1136  hosts-too-long           the hosts znode is too large
+    TK1137  not-properties           the znode contains plain text, not properties
+    TK1138  export-incomplete        some znodes cannot be exported to a tree file
+    TK1139  server-setup             the server configuration is not supported
+    TK1150  capture-incomplete       some drift could not be captured
+    TK1151  no-clone                 the current directory is not in a git clone
+    TK1201  git-argument             a URL, revision or directory is not safe to pass to git
     TK1202  git-missing              the git command could not be run
-    TK1203  mirror                   the mirror of the repository cannot be used
-    TK1204  fetch-failed             git could not fetch, or had to be stopped
-    TK1205  no-revision              no branch, tag or commit has this name
-    TK1206  no-directory             the directory of the tree files is not in the commit
-    TK1207  not-a-file               something named like a tree file is not a regular file
-    TK1208  too-much-text            the tree files are too many or too large
-    TK1209  file-system              a file or a directory could not be read or written
-    TK1210  no-tree-files            there is no tree file where they are looked for
-    TK1301  mount-outside            a mount outside of the directory of the tree files
-    TK1302  mount-empty              a mount without files
-    TK1303  run-time-root            a mount where a running system keeps its data
-    TK1304  mounted-twice            a znode that a mount and something else define
-    TK1305  not-mountable            a symbolic link or a special file in a mount
-    TK1306  bad-file-name            a file of a mount whose name no znode can have
-    TK1307  bad-leaves               a file of keys that can't be read as such
-    TK1308  ambiguous-leaf           a key that has no single place or no single text
-    TK1309  submodule                a submodule in a mount
-    TK1310  anchor-or-tag            a file of keys with a YAML tag
-    TK1360  repeated-key             a key that a properties file repeats
-    TK1361  stray-file               a file of git or of a desktop in a mount
-    TK1370  no-profiles              a document that names a profile, in a mount without `profiles`
-    TK1371  alias-expansion          YAML aliases that expand to too much
-    TK1380  bad-content              a znode that is not in the format that a validation rule names
-    TK1381  schema-violation         a znode that does not match the JSON Schema of a validation rule
-    TK1382  bad-schema               the JSON Schema of a validation rule cannot be used
+    TK1203  mirror                   the repository mirror is unusable
+    TK1204  fetch-failed             git fetch failed or exceeded a limit
+    TK1205  no-revision              the branch, tag or commit was not found
+    TK1206  no-directory             the tree file directory is not in the commit
+    TK1207  not-a-file               a tree file is not a regular file
+    TK1208  too-much-text            the tree files exceed a count or size limit
+    TK1209  file-system              a file or directory could not be read or written
+    TK1210  no-tree-files            no tree files were found
+    TK1301  mount-outside            a mount is outside the tree file directory
+    TK1302  mount-empty              a mount has no files
+    TK1303  run-time-root            a mount overlaps an application's runtime state
+    TK1304  mounted-twice            a mount defines a znode that is already defined
+    TK1305  not-mountable            a mount contains a symbolic link or special file
+    TK1306  bad-file-name            a mounted file's name is not a valid znode name
+    TK1307  bad-leaves               a file cannot be parsed as keys and values
+    TK1308  ambiguous-leaf           a key has an ambiguous path or value
+    TK1309  submodule                a mount contains a submodule
+    TK1310  anchor-or-tag            a YAML file contains a tag
+    TK1360  repeated-key             a properties file repeats a key
+    TK1361  stray-file               a mount contains a git or desktop metadata file
+    TK1370  no-profiles              a document requires a profile, but the mount has no `profiles`
+    TK1371  alias-expansion          YAML aliases are recursive or expand too far
+    TK1380  bad-content              a znode is not in the format that a validation rule requires
+    TK1381  schema-violation         a znode does not match a validation rule's JSON Schema
+    TK1382  bad-schema               a validation rule's JSON Schema cannot be loaded
     ");
 }
 
@@ -236,11 +234,11 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
     error: unknown code or name `not-convergd`
-    hint: perhaps `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1015` (not-taken-over); `treekeeper explain` lists them all
+    hint: did you mean `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1015` (not-taken-over)? `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "TK0199"]), @"
     error: unknown code or name `TK0199`
-    hint: perhaps `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line); `treekeeper explain` lists them all
+    hint: did you mean `treekeeper explain TK0109` (relative-name) or `treekeeper explain TK1019` (drift) or `treekeeper explain TK0101` (unrecognized-line)? `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "\u{1b}[31mxyz"]), @r"
     error: unknown code or name `\u{1b}[31mxyz`
@@ -256,21 +254,21 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
 
     TK1003  history           the deployed commit is not an ancestor of the new one (exit code 3)
     TK1004  other-repository  the tree was deployed from another repository (exit code 3)
-    TK1005  other-lock        earlier syncs of this tree took another lock (exit code 3)
-    TK1006  pinned            the cluster is held at a commit (exit code 3)
-    TK1007  delete-budget     the plan deletes more znodes than the policy allows (exit code 3)
-    TK1010  reserved          a znode that is not written by hand (exit code 3)
-    TK1012  protected         the plan deletes a znode that is protected (exit code 3)
-    TK1013  no-files          a commit without tree files would prune everything (exit code 3)
-    TK1014  other-meaning     earlier syncs of this tree read its commits differently (exit code 3)
-    TK1015  not-taken-over    the first sync of a top-level znode would delete what no file names (exit code 3)
-    TK1016  other-hosts       the hosts of this cluster are at another znode than the configured one (exit code 3)
-    TK1017  other-cluster     the plan changes the own znodes of another cluster (exit code 3)
+    TK1005  other-lock        earlier syncs used a different lock style (exit code 3)
+    TK1006  pinned            the cluster is pinned to a commit (exit code 3)
+    TK1007  delete-budget     the plan exceeds the delete budget (exit code 3)
+    TK1010  reserved          a reserved znode cannot be written directly (exit code 3)
+    TK1012  protected         the plan deletes a protected znode (exit code 3)
+    TK1013  no-files          pruning with no tree files would delete everything (exit code 3)
+    TK1014  other-meaning     earlier syncs used a different path or overlay mode (exit code 3)
+    TK1015  not-taken-over    the first sync of a top-level znode would delete existing data (exit code 3)
+    TK1016  other-hosts       the cluster uses a different hosts znode (exit code 3)
+    TK1017  other-cluster     the plan modifies another cluster's state (exit code 3)
     TK1019  drift             the sync would overwrite drift (exit code 3)
-    TK1020  no-backup         the daemon cannot back up what it would overwrite (exit code 3)
-    TK1021  before-sync       a command of the configuration refused the plan (exit code 3)
+    TK1020  no-backup         the daemon cannot create a backup (exit code 3)
+    TK1021  before-sync       a before_sync command rejected the plan (exit code 3)
     ");
-    assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: wrong usage");
+    assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"
     {
       "causes": [
@@ -294,7 +292,7 @@ fn json_holds_the_same_texts() {
     {
       "code": "TK0107",
       "codes": [],
-      "fix": "indent the property below the node that it belongs to.",
+      "fix": "indent the property under its node.",
       "name": "root-property",
       "outcome": "ok",
       "samples": [
@@ -310,8 +308,8 @@ fn json_holds_the_same_texts() {
         }
       ],
       "schema": 2,
-      "text": "The root of the tree has no properties, so a property is indented below a node.",
-      "title": "a property that belongs to no node"
+      "text": "The root of the tree cannot have properties, so every property must belong to a node.",
+      "title": "a property is outside any node"
     }
     "#);
     let all: serde_json::Value = serde_json::from_str(&treekeeper.stdout(&["explain", "--json"])).unwrap();
@@ -329,17 +327,17 @@ fn the_help_of_explain() {
     Usage: treekeeper explain [CODE]...
 
     Arguments:
-      [CODE]...  The code, the name or an exit code; the words of a name may be separate arguments
-                 [default: list them all]
+      [CODE]...  Diagnostic code, name or exit code; the words of a name may be separate arguments
+                 [default: list all]
 
     Options:
       -h, --help  Print help (see more with '--help')
 
     Examples:
-      treekeeper explain TK0104            what a diagnostic means, and how to fix it
-      treekeeper explain delete budget     what a refusal means, and who lifts it
-      treekeeper explain exit 3            what an exit code means, and the refusals that end with it
-      treekeeper explain                   one line for each code
+      treekeeper explain TK0104            explain a diagnostic and how to fix it
+      treekeeper explain delete budget     explain a blocker and how to clear it
+      treekeeper explain exit 3            explain an exit code and list its causes
+      treekeeper explain                   list all codes
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");
@@ -415,7 +413,7 @@ fn failures_of_zookeeper_are_explained_in_their_own_words() {
             reason: "connection refused".to_owned(),
             tls: false,
         },
-        ZkError::Configuration("the connection string has no server".to_owned()),
+        ZkError::Configuration(r#"no server in the connection string "/prod""#.to_owned()),
         ZkError::AuthFailed,
         ZkError::Anonymous,
         ZkError::LocalSessions,
@@ -452,7 +450,7 @@ fn failures_of_git_are_explained_in_their_own_words() {
             path: "/srv/trees".into(),
         },
         GitError::Io {
-            action: "look at",
+            action: "stat",
             path: "trees".into(),
             source: std::io::ErrorKind::NotFound.into(),
         },

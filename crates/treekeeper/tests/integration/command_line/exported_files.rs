@@ -127,13 +127,13 @@ fn what_can_not_be_exported_so_is_refused_or_named() {
     error: --mount writes treekeeper.toml in the working directory, so the files must be below it
     hint: run the command in the directory of the tree files, and export into a subdirectory
 
-    warning: /configs/shop/.git is left out: git cannot store a file with this name
-    error[TK1138]: nothing was exported: no tree file can hold 1 znode
+    warning: /configs/shop/.git is omitted: git cannot store a file with this name
+    error[TK1138]: nothing was exported: 1 znode cannot be written as a tree file
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
     Exported 5 files to x; mounted at /configs in treekeeper.toml.
     hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'x/** -text' >> .gitattributes`
-    warning: /configs/shop/.git is left out: git cannot store a file with this name
+    warning: /configs/shop/.git is omitted: git cannot store a file with this name
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 

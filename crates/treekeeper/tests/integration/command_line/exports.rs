@@ -91,7 +91,7 @@ fn a_text_of_several_lines_is_one_in_the_file() {
       |          ^^^^
       = help: close the string with the same three quotes
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
 }
 
@@ -108,7 +108,7 @@ fn what_no_file_can_hold_is_left_out_and_named() {
         .create("/solr/large", "x".repeat(1_045_000).as_bytes());
     let exported = scene.treekeeper.run(&["export", "/solr"]).expect(1);
     assert_snapshot!(exported.stderr, @"
-    warning: /solr/large is left out: the znode's data has 1045000 bytes; the limit is 1040000
+    warning: /solr/large is omitted: the znode's data has 1045000 bytes; the limit is 1040000
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
@@ -136,8 +136,8 @@ fn what_may_not_be_read_hides_nothing_else() {
     assert_snapshot!(scene.both(&tree), @"
     /a
       n = 1
-      /b  (cannot be read)
-    /token  (cannot be read)
+      /b  (no read permission)
+    /token  (no read permission)
     /z
       n = 1
     error[TK1104]: the tree is incomplete: no permission to read 2 znodes
@@ -156,8 +156,8 @@ fn what_may_not_be_read_hides_nothing_else() {
       n = 1
     /z
       n = 1
-    warning: /a/b is left out: its ACL does not allow reading it
-    warning: /token is left out: its ACL does not allow reading it
+    warning: /a/b is omitted: its ACL does not allow reading it
+    warning: /token is omitted: its ACL does not allow reading it
     error[TK1138]: the export is incomplete: 2 znodes omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");

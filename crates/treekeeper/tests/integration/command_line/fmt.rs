@@ -118,7 +118,7 @@ fn files_with_errors_are_left_and_the_others_are_formatted() {
       |    ^^^
       = help: use only literal values and operators
 
-    error: the tree files have 1 error; files with errors are left unchanged
+    error: found 1 error in the files; files with errors are left unchanged
     ");
     assert_eq!(text(&treekeeper, "trees/c.zk"), wrong);
     assert_eq!(text(&treekeeper, "trees/a.zk"), TIDY);
@@ -174,7 +174,7 @@ fn standard_input_goes_to_standard_output() {
       | ^^^^
       = help: write `/name`, `name = value`, `name -> /target` or `name => /target property`
 
-    error: the tree files have 1 error; files with errors are left unchanged
+    error: found 1 error in the files; files with errors are left unchanged
     ");
     assert_snapshot!(piped(&treekeeper, &["fmt", "--check", "-"], "/a  \n").expect(2).stdout, @r"
     <stdin>
@@ -201,9 +201,9 @@ fn permissions_stay_and_a_link_is_refused() {
     treekeeper.file("trees/target", UNTIDY);
     symlink("target", treekeeper.home().join("trees/link.zk")).unwrap();
     let refused = treekeeper.run(&["fmt", "trees"]).expect(1);
-    assert_snapshot!(refused.stderr, @r"
+    assert_snapshot!(refused.stderr, @"
     error[TK1207]: trees/link.zk is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link trees/link.zk
+    hint: replace the link trees/link.zk with the file itself
     ");
     assert_eq!(
         treekeeper.run(&["fmt", "trees/link.zk"]).expect(1).stderr,
@@ -249,20 +249,20 @@ fn the_help_shows_examples() {
     Usage: treekeeper fmt [OPTIONS] <PATH>...
 
     Arguments:
-      <PATH>...  Tree files, directories of them (only files directly in them), or - for standard input
+      <PATH>...  Tree files, directories (not searched recursively), or - for standard input
 
     Options:
-          --check  Write nothing; show what is not in canonical form, and exit with 2 if anything is not
+          --check  Show the formatting changes without writing them, and exit with 2 if there are any
       -h, --help   Print help
 
     Examples:
       treekeeper fmt trees                 format trees/*.zk and trees/*.zkx
-      treekeeper fmt --check trees         for CI: show what differs, write nothing, exit with 2
-      treekeeper fmt - < a.zk              for editors: from standard input to standard output
+      treekeeper fmt --check trees         for CI: show the differences and exit with 2
+      treekeeper fmt - < a.zk              for editors: format standard input to standard output
 
-    A file with errors is left as it is and its errors are printed (exit code 1). Symbolic links are
-    refused, as a commit
-    that holds one is.
+    A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are
+    rejected, as they
+    are in a commit.
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");

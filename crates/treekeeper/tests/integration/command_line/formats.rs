@@ -141,9 +141,9 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 
     **Why:**
 
-    - `TK1007` `the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode`
+    - `TK1007` `the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%`
 
-    Hint: `` review the plan (the same command with `--dry-run`), then add `--allow-delete 30` to allow it once ``
+    Hint: ``review the plan (the same command with `--dry-run`), then add `--allow-delete 30` to allow it once``
 
     **Deletes 30 znodes:**
 
@@ -186,10 +186,7 @@ fn formats_that_contradict_are_wrong_usage() {
     for command in COMMANDS {
         let both = [command, &["--json", "--format", "markdown"]].concat();
         let output = scene.treekeeper.run(&both).expect(64);
-        assert_eq!(
-            output.stderr,
-            "error: --json and --format cannot be combined\n"
-        );
+        assert_eq!(output.stderr, "error: --json and --format cannot be combined\n");
     }
     assert_snapshot!(scene.refusal(&["sync", "--format", "markdown"], 64), @r"
     error: the following required arguments were not provided:

@@ -36,7 +36,7 @@ fn the_help_of_the_program() {
 
     Incidents:
       stop         Block all syncs and host deploys (ALL STOP)
-      pause        Hold host deploys, automatic syncs or self-healing
+      pause        Pause host deploys, automatic syncs or self-healing
       resume       End a stop or a pause
       rollback     Deploy an earlier commit, and pin the cluster to it
       unpin        Let syncs deploy the newest commit again after a rollback
@@ -70,8 +70,8 @@ fn the_help_of_the_program() {
       -h, --help     Print help
       -V, --version  Print version
 
-    Exit codes: 0 done or in sync, 1 error, 2 differences (where they are asked for), 3 refused by
-    policy, 4 hosts not converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 64 usage
+    Exit codes: 0 success or in sync, 1 error, 2 differences found, 3 blocked by policy, 4 hosts not
+    converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 64 usage error
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");
@@ -82,41 +82,40 @@ fn the_help_of_sync() {
     assert_snapshot!(Treekeeper::offline().stdout(&["sync", "--help"]), @"
     Deploy the newest commit to the cluster
 
-    With --server the leading daemon runs it, and --revision and every override need the role admin.
+    With --server, the leader runs the sync; --revision and all overrides then require the admin role.
 
     Usage: treekeeper sync [OPTIONS]
 
     Options:
       -d, --dry-run
-              Show the plan and change nothing
+              Show the plan without applying it
 
           --check
-              Ask the server whether it would accept the plan, with transactions that cannot be applied;
-              the lock is not taken
+              Check that the server would accept the plan, without writing or taking the lock
 
           --format <FORMAT>
-              How to show the plan of a dry run [default: text]
+              Output format of a dry run [default: text]
 
               Possible values:
-              - text:     For people
-              - json:     As --json
-              - markdown: A comment for a pull request, of at most 60,000 bytes
+              - text:     Human-readable text
+              - json:     The same as --json
+              - markdown: A pull request comment of at most 60,000 bytes
 
       -f, --force
-              Override ALL STOP and hosts that have not converged; never overrides the lock, the delete
-              budget or history
+              Override ALL STOP and unconverged hosts; never overrides the lock, the delete limit or the
+              history check
 
           --repair
-              Repair drift: also plan when the version is equal already
+              Repair drift, even if the commit is already deployed
 
           --no-backup
               Overwrite drift without backing it up
 
           --revision <REV>
-              Sync this commit, tag or branch instead of the branch's tip
+              Sync this commit, tag or branch instead of the newest commit of the branch
 
           --on-drift <MODE>
-              What a sync does with drift [default: `on_drift` in the configuration]
+              How a sync handles drift [default: `on_drift` in the machine configuration]
 
               Possible values:
               - overwrite: Make the whole tree match the commit, after backing the drift up
@@ -127,35 +126,36 @@ fn the_help_of_sync() {
               Wait up to this long for the lock, such as 30s or 5min
 
           --allow-delete <N>
-              Allow the plan to delete up to N znodes, and to remove as many properties, this once
+              Allow this plan to delete up to N znodes and remove up to N properties
 
           --take-over </ROOT>
-              Let the first sync of this top-level znode delete what no tree file names; repeatable
+              Let the first sync of this top-level znode delete descendants that no tree file defines;
+              repeatable
 
           --allow-rewind
-              Allow a commit that does not descend from the deployed one, this once
+              Allow a commit that does not descend from the deployed one
 
           --adopt
               Take over a tree that was managed with another repository, --path, --overlay or lock style
 
           --prune-roots
-              Delete top-level znodes that earlier commits defined and this one doesn't
+              Delete top-level znodes that earlier commits defined and this one does not
 
           --reason <TEXT>
-              The reason, which the audit log records
+              Reason to record in the audit log
 
           --no-wait
               With --server: return once the action is queued, instead of waiting for its outcome
 
           --server <URL>
-              Ask `treekeeper serve` at this address: needs a token, but neither ZooKeeper nor git
+              Send the request to `treekeeper serve` at this URL; requires a token, but no access to
+              ZooKeeper or git
 
           --token-file <FILE>
               File with the token for --server [default: the token in TREEKEEPER_TOKEN]
 
           --server-ca <FILE>
-              File with the authorities that sign the server's certificate [default: those that the
-              system trusts]
+              CA file for the server's certificate [default: the system's certificate authorities]
 
       -h, --help
               Print help (see a summary with '-h')
@@ -177,37 +177,36 @@ fn the_options_of_every_command_are_shown_once() {
               default: 127.0.0.1:2181]
 
       -u, --url <GIT_URL>
-              The git repository: ssh, https, or a local path
+              Git repository: an ssh or https URL, or a local path
 
           --branch <NAME>
-              The branch [default: the remote's HEAD]
+              Branch to deploy [default: the remote's HEAD]
 
           --path <DIR>
-              Directory of the tree files in the repository; only files directly in it are read
-              [default: its root]. Given again, or as BASE:PROD, each is a layer over those before it
+              Directory of the tree files in the repository, not searched recursively [default: the
+              root]. Repeat it, or write BASE:PROD, to layer directories in order
 
       -t, --tree-directory <DIR>
-              Directory of the bare mirror of the repository [default: in the user's state directory]
+              Directory of the git mirror [default: in the user's state directory]
 
           --config <FILE>
-              Configuration file [env: TREEKEEPER_CONFIG; default: treekeeper/treekeeper.toml in the
+              Machine configuration [env: TREEKEEPER_CONFIG; default: treekeeper/treekeeper.toml in the
               user's and the system's configuration directory]
 
           --overlay <MODE>
-              How .zkx files overlay .zk files: property by property, or replacing entire nodes as the
-              original did
+              Whether .zkx overlays merge properties or replace whole znodes
 
               Possible values:
-              - merge:   Property by property; two overlays may not disagree
-              - replace: Entire znodes, and the last file wins, as in zc.zkdeployment
+              - merge:   An overlay sets individual properties; two overlays must not conflict
+              - replace: An overlay replaces entire znodes, and the last file wins
 
           --lock <STYLE>
-              Which other syncers the lock excludes
+              Lock style, which determines the other syncers that it excludes
 
               Possible values:
-              - zktools: /ZktoolsLocks/,hosts (zc.zkdeployment up to 0.14)
-              - kazoo:   /hosts-lock (zc.zkdeployment from 0.14.1)
-              - both:    Both of them
+              - zktools: The lock at /ZktoolsLocks/,hosts
+              - kazoo:   The lock at /hosts-lock
+              - both:    Both locks
 
           --json
               Print JSON on standard output
@@ -219,15 +218,14 @@ fn the_options_of_every_command_are_shown_once() {
               Print errors only
 
           --log-format <FORMAT>
-              Write the log, and all else on standard error, for programs: with times [default: for
-              people]
+              Write standard error as a structured log with timestamps [default: plain text]
 
               Possible values:
               - text: Time, level and message
-              - json: One JSON object a line: time, level, code and message
+              - json: One JSON object per line: time, level, code and message
 
           --color <WHEN>
-              When to use colours
+              When to use color
 
               Possible values:
               - auto:   On a terminal, unless NO_COLOR is set
@@ -246,25 +244,24 @@ fn the_help_of_demo() {
     assert_snapshot!(Treekeeper::offline().stdout(&["demo", "--help"]), @"
     Watch a short tour on an in-memory ZooKeeper
 
-    Needs only git. Runs treekeeper's own commands on a temporary git repository and ZooKeeper, beside
-    the agents of two hosts: syncs, plans, a canary, a slow host, a deploy that fails and stops the
-    cluster, a change by hand and its repair, a rollback, a daemon that follows the branch. Reads
-    neither the environment nor configuration files. Exits with 0 only if every command ends as
-    expected.
+    The demo needs only git. It runs real commands against a temporary repository, a temporary ZooKeeper
+    and two agents, and shows syncs, plans, a mounted directory, a canary, a slow host, drift repair, a
+    restore, a rollback, a failed deploy and the daemon. It ignores your environment and configuration
+    files, and exits with 0 only if every command behaves as expected.
 
     With --zookeeper it runs on a real server instead, below a new znode `treekeeper-demo-...` in the
-    given chroot. That znode is removed at the end, also after a failure or Ctrl-C; nothing else is
-    written. If the server requires credentials or TLS, pass a file with them by --config: only its
-    [auth] is used, and paths in it must be absolute.
+    given chroot. That znode is removed at the end, even after a failure or Ctrl-C, and nothing else is
+    written. If the server requires credentials or TLS, pass a file with --config: only its [auth]
+    section is used, and its paths must be absolute.
 
     Usage: treekeeper demo [OPTIONS]
 
     Options:
           --keep
-              Keep the server and the repository at the end, until Ctrl-C
+              Keep the server and the repository running at the end, until Ctrl-C
 
           --fast
-              Don't pause between the steps; without a terminal there are no pauses anyway
+              Do not pause between steps; without a terminal, the demo never pauses
 
       -h, --help
               Print help (see a summary with '-h')
@@ -280,14 +277,13 @@ fn the_help_of_dev_server() {
 
     Never use it in production.
 
-    Runs in the foreground until Ctrl-C or SIGTERM, then exits with 0. Any ZooKeeper client can use it:
-    it speaks the protocol of ZooKeeper 3.8, or does as ClickHouse Keeper (--dialect), without TLS, SASL
-    and quotas. All data is lost when it ends.
+    It runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data. Any
+    ZooKeeper client can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse Keeper
+    (--dialect), without TLS, SASL or quotas.
 
-    When it is ready it prints one line with the address to standard output, for scripts to wait for:
-    `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. The tree
-    of --import is loaded by then. If a file is wrong, every error is reported, no server starts, and it
-    exits with 1.
+    When it is ready and has loaded --import, it prints one line on standard output for scripts to wait
+    for: `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. If
+    an imported file is invalid, it reports every error and exits with 1.
 
     Usage: treekeeper dev-server [OPTIONS]
 
@@ -298,11 +294,10 @@ fn the_help_of_dev_server() {
               [default: 127.0.0.1:2181]
 
           --import <DIR>
-              Start with the tree of the tree files (*.zk, *.zkx) directly in this directory, merged as
-              a sync would
+              Load the tree files (*.zk, *.zkx) in this directory at startup, merged as in a sync
 
           --dialect <DIALECT>
-              Server to behave as [default: zookeeper]
+              Server to emulate [default: zookeeper]
 
               Possible values:
               - zookeeper:  Apache ZooKeeper 3.8
@@ -311,8 +306,8 @@ fn the_help_of_dev_server() {
                 create2
 
           --allow-remote
-              Allow --listen to name an address that other machines can reach; anyone there can read and
-              write everything
+              Allow --listen on an address that other machines can reach; the server has no access
+              control
 
       -h, --help
               Print help (see a summary with '-h')

@@ -35,7 +35,7 @@ fn a_url_that_is_not_used() {
     scene.configure("[git]\nretry_pause = '1ms'\n");
     let said = run("https://user:pa55word@127.0.0.1:1/trees.git");
     // Curl's wording differs from release to release.
-    assert_snapshot!(said.split("127.0.0.1 port").next().unwrap(), @"warning: couldn't reach https://***@127.0.0.1:1/trees.git: fatal: unable to access 'https://127.0.0.1:1/trees.git/': Failed to connect to");
+    assert_snapshot!(said.split("127.0.0.1 port").next().unwrap(), @"warning: cannot reach https://***@127.0.0.1:1/trees.git: fatal: unable to access 'https://127.0.0.1:1/trees.git/': Failed to connect to");
     assert!(scene.freeze_tree().len() == 1);
 }
 
@@ -54,15 +54,15 @@ fn no_repository_at_all() {
 fn a_branch_that_is_missing() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.refusal(&["sync", "--branch", "live"], 1), @r"
-    error[TK1205]: branch live is not in the repository; there are: main
+    assert_snapshot!(scene.refusal(&["sync", "--branch", "live"], 1), @"
+    error[TK1205]: branch live is not in the repository; available: main
     hint: choose a branch: --branch main
     ");
     scene
         .repository
         .git(&["branch", "--quiet", "--move", "main", "other"]);
-    assert_snapshot!(scene.refusal(&["sync", "--branch", "main"], 1), @r"
-    error[TK1205]: branch main is not in the repository; there are: other
+    assert_snapshot!(scene.refusal(&["sync", "--branch", "main"], 1), @"
+    error[TK1205]: branch main is not in the repository; available: other
     hint: choose a branch: --branch other
     ");
     assert_snapshot!(scene.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
@@ -279,8 +279,7 @@ fn deletes_over_the_budget() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 22 of 70 znodes, 32 %
+    refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
@@ -288,8 +287,7 @@ fn deletes_over_the_budget() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 22 of 70 znodes, 32 %
+    refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "21"], 3), @"
@@ -297,8 +295,7 @@ fn deletes_over_the_budget() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 22 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 22 of 70 znodes, 32 %
+    refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
     ");
     assert_snapshot!(scene.said(&["sync", "--allow-delete", "22"]), @"
@@ -352,8 +349,7 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     INFO ZK Version: <emptied>
     INFO Importing a.zk
     INFO Importing b.zk
-    refused[TK1007]: the plan deletes 31 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 31 of 31 znodes, 100 %
+    refused[TK1007]: the plan deletes 100% of /a (31 of 31 znodes); the limit is 30%
     hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 31` to allow it once
     ");
 }

@@ -24,7 +24,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     visit(&scene, "web-1");
     visit(&scene, "web-2");
     assert_snapshot!(scene.printed(&["hosts"]), @"
-    No host is there, 2 missing.
+    No host is online, 2 missing.
     host   role  version  state
     web-1  web   -        missing, last seen at TIME
     web-2  web   -        missing, last seen at TIME
@@ -53,10 +53,10 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
       host web-2 is missing since TIME
     hint: start their agents, remove them with `treekeeper hosts remove HOST`, or `drain` them temporarily; `treekeeper sync --force` continues without them
     ");
-    assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @r#"Host web-1 is drained: with gate = "seen" or "listed" no sync waits for it."#);
+    assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @r#"Host web-1 is drained: with gate = "seen" or "listed", syncs do not wait for it."#);
     assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
     assert_snapshot!(scene.printed(&["hosts"]), @"
-    No host is there.
+    No host is online.
     host   role  version  state
     web-1  web   -        drained by MACHINE at TIME
     ");
@@ -66,7 +66,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.said(&["hosts", "drain", "web-1", "--end"]);
@@ -75,7 +75,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  missing since TIME
     ");
@@ -107,7 +107,7 @@ fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
     hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`); `treekeeper sync --force` continues without them
     ");
     assert_snapshot!(scene.printed(&["hosts"]), @"
-    No host is there, 1 missing.
+    No host is online, 1 missing.
     host   role  version  state
     web-1  -     -        missing
     ");

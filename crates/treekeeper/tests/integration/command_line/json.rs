@@ -189,7 +189,7 @@ fn who_holds_the_lock_is_named() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n")]);
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--0000000000";
-    scene.session.create(candidate, b"left by hand");
+    scene.session.create(candidate, b"created manually");
     run(&scene.treekeeper, "plan", 6, "sync");
     run(&scene.treekeeper, "lock-show", 0, "lock show");
     run(

@@ -83,7 +83,7 @@ fn directories_are_validated_as_layers() {
       |   - first set here
       = help: set the property in only one of the two files
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     let missing = scene.refusal(&["--path", "base:envs/none", "sync"], 1);
     assert_snapshot!(missing, @"

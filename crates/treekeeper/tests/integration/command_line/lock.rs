@@ -374,23 +374,23 @@ fn a_candidate_that_is_not_the_one_that_was_looked_at_stays() {
 #[test]
 fn the_help_of_lock_break() {
     assert_snapshot!(first_lines(&Treekeeper::offline().stdout(&["lock", "break", "--help"])), @"
-    Remove exactly one lock holder or waiter
+    Remove one lock holder or waiter
 
-    A treekeeper that held the lock is fenced: its next transaction fails and it writes nothing more;
-    the next sync finishes what it left. Other syncers don't check their lock again: make sure that they
-    have ended, or they keep writing beside the next one.
+    If treekeeper held the lock, it is fenced: its next transaction fails, it writes nothing more, and
+    the next sync finishes its work. Other tools do not recheck their lock and may keep writing, so make
+    sure that they have exited.
 
-    The node of a client that died is removed by ZooKeeper when its session ends.
+    ZooKeeper removes the entry of a dead client automatically when its session expires.
 
     Usage: treekeeper lock break [OPTIONS] <NODE>
 
     Arguments:
       <NODE>
-              The node as `lock show` prints it: its path, or only its name
+              Path or name of the entry, as printed by `lock show`
 
     Options:
           --reason <TEXT>
-              The reason, which the audit log records
+              Reason to record in the audit log
 
       -h, --help
               Print help (see a summary with '-h')
@@ -403,9 +403,9 @@ fn the_help_of_lock_break() {
     Usage: treekeeper lock <COMMAND>
 
     Commands:
-      show   Show the lock holder and the waiters: node, session, address if the server reports it, age,
-             data
-      break  Remove exactly one lock holder or waiter
+      show   Show the lock holder and the queue, with each entry's znode, session, address (if
+             reported), age and data
+      break  Remove one lock holder or waiter
       help   Print this message or the help of the given subcommand(s)
 
     Options:

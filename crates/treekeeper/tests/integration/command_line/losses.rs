@@ -47,9 +47,9 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
     INFO ZK Version: <both>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 29 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /small: 28 of 31 znodes, 91 %
-      /big: 1 of 301 znodes, 1 %
+    refused[TK1007]: the plan deletes 91% of /small (28 of 31 znodes); the limit is 30%
+      /small: 28 of 31 znodes (91%)
+      /big: 1 of 301 znodes (1%)
     hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 29` to allow it once
     ");
     scene.treekeeper.run(&["sync", "--allow-delete", "29"]).expect(0);

@@ -82,8 +82,8 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
 fn wrong_files_and_failures_are_comments_too() {
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
-    assert_snapshot!(comment(&scene, 1), @r"
-    **The tree files have 1 error.**
+    assert_snapshot!(comment(&scene, 1), @"
+    **Found 1 error in the files.**
 
     Commit `<wrong short>`, against the live tree.
 
@@ -99,10 +99,10 @@ fn wrong_files_and_failures_are_comments_too() {
     let output = scene
         .treekeeper
         .run(&["plan", "--format", "markdown", "--branch", "absent"]);
-    assert_snapshot!(scene.words(&output.expect(1).stdout), @r"
+    assert_snapshot!(scene.words(&output.expect(1).stdout), @"
     **There is no plan.**
 
-    `TK1205` `branch absent is not in the repository; there are: main`
+    `TK1205` `branch absent is not in the repository; available: main`
 
     Hint: `choose a branch: --branch main`
     ");
@@ -123,7 +123,7 @@ fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
     let said = comment(&scene, 0);
     assert!(said.len() < 60_000, "{}", said.len());
     assert!(
-        said.contains(" lines left out; `treekeeper plan` shows all."),
+        said.contains(" lines omitted; `treekeeper plan` shows everything."),
         "{}",
         &said[said.len() - 200..]
     );
@@ -150,5 +150,5 @@ fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
         .filter(|line| line.starts_with("- ``/a/@ops-") && line.ends_with("``"));
     let spans = spans.count();
     assert_eq!(spans, 30, "{said}");
-    assert!(said.contains("- 2970 deletes left out\n"), "{said}");
+    assert!(said.contains("- 2970 deletes omitted\n"), "{said}");
 }

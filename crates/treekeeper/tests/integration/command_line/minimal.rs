@@ -241,7 +241,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     deployed  <second short> by MACHINE at TIME
     orphans   /b /d
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);

@@ -118,14 +118,14 @@ fn who_refuses_or_hangs_holds_up_nobody() {
             .concat()
     });
     let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
-    let line = daemon.line_with("gone is notified");
+    let line = daemon.line_with("notifications to gone");
     let line = line.replace(&gone.url, "http://HOST");
-    assert_snapshot!(line, @"warning: gone is notified of nothing more until the configuration is read again: http://HOST answered 410");
+    assert_snapshot!(line, @"warning: notifications to gone are disabled until the configuration is reloaded: http://HOST answered 410");
     hanging.wait_for(1);
     // Another file's change enables nobody again.
     desk.treekeeper
         .file("hook-secret", "another secret of some length");
-    daemon.line_with("were reloaded");
+    daemon.line_with("Reloaded the changed");
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     desk.wait_for(&commit);
     assert_eq!(events(&well.wait_for(2)), ["1-synced", "2-synced"]);

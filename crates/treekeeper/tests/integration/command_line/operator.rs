@@ -32,7 +32,7 @@ fn a_stop_is_ended_by_resume() {
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
@@ -43,7 +43,7 @@ fn a_stop_is_ended_by_resume() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
 }
@@ -79,7 +79,7 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["stop"]), @r"
@@ -122,8 +122,8 @@ fn resume_to_a_named_version() {
     version   HEX
     deployed  <first short> by MACHINE at TIME
               the version has since been changed manually
-    drift     not known: HEX is not a branch, tag or commit of the repository
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    drift     unknown: HEX is not a branch, tag or commit of the repository
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
 }
@@ -154,8 +154,8 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     deployed  <first short>
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
-    drift     not known: a sync is incomplete
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    drift     unknown: a sync is incomplete
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["resume"]), @r"
@@ -169,8 +169,8 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     deployed  <first short>
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
-    drift     not known: a sync is incomplete
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    drift     unknown: a sync is incomplete
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.said(&["sync"]), @r"
@@ -219,7 +219,7 @@ fn a_pause_ends_with_the_next_sync() {
     version   False
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.said(&["pause"]);

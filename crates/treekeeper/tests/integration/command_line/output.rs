@@ -14,19 +14,19 @@ fn parse_prints_json() {
     assert_snapshot!(treekeeper.stdout(&["parse", "a.zk"]), @r#"{"name":"","properties":{},"children":[{"name":"a","properties":{},"children":[]},{"name":"b","properties":{"l ->":"/x","n":1,"type":"t"},"children":[{"name":"c","properties":{},"children":[]}]}]}"#);
     treekeeper.file("b.zk", "/b\n/b\n");
     let output = treekeeper.run(&["parse", "b.zk"]).expect(1);
-    assert_snapshot!(output.stderr, @r"
+    assert_snapshot!(output.stderr, @"
     error[TK0105]: the znode /b is already defined
      --> b.zk:2:1
       |
     2 | /b
-      | ^^ again here
+      | ^^ defined again here
      ::: b.zk:1:1
       |
     1 | /b
-      | -- first here
+      | -- first defined here
       = help: merge the two definitions
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     assert_eq!(output.stdout, "");
 }

@@ -178,7 +178,7 @@ fn a_cluster_below_our_own_roots() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1017]: the plan changes the version or the state of another cluster, which is rooted at /teams/web and was last synced by ann@ci-2
-    hint: leave it alone with `protect = ["/teams/web/**"]` in [delete] of treekeeper.toml; if it is gone for good, delete /teams/web/treekeeper/state and /teams/web/hosts yourself
+    hint: exclude it with `protect = ["/teams/web/**"]` in [delete] of the repository file; if that cluster no longer exists, delete /teams/web/treekeeper/state and /teams/web/hosts manually
     "#);
     scene.commit(
         "third",
@@ -215,7 +215,7 @@ fn own_znodes_that_are_gone() {
         }
         let status = scene.printed(&["status"]);
         assert!(
-            status.contains("is missing; the next sync writes it again"),
+            status.contains("is missing; the next sync recreates it"),
             "{gone:?}: {status}"
         );
         let found = scene.treekeeper.run(&["doctor"]).stdout;
@@ -234,7 +234,7 @@ fn own_znodes_that_are_gone() {
         assert!(!scene.printed(&["status"]).contains("missing"), "{gone:?}");
         let next = scene.said(&["sync"]);
         assert!(
-            next.contains("the live tree was not compared"),
+            next.contains("The live tree was not compared"),
             "{gone:?}: {next}"
         );
     }

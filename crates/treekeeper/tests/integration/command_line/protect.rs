@@ -37,7 +37,7 @@ fn what_the_configuration_protects_is_not_deleted() {
     ");
     let dry = scene.treekeeper.run(&["sync", "--dry-run", "--force"]).expect(3);
     assert!(
-        dry.stdout.contains("! /roles/web must not be deleted"),
+        dry.stdout.contains("! /roles/web cannot be deleted"),
         "{}",
         dry.stdout
     );

@@ -355,8 +355,8 @@ fn a_state_of_another_release() {
     assert_snapshot!(scene.printed(&["status"]), @"
     Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
     version   <first>
-    drift     not known: cannot read /treekeeper/state: its schema is 99, but this release reads 1
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    drift     unknown: cannot read /treekeeper/state: its schema is 99, but this release reads 1
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     scene.session.set("/treekeeper/state", b"not json");

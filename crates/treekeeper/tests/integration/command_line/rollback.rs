@@ -393,8 +393,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 30 of 31 znodes, 97 %
+    refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
     ");
     scene.said(&["stop"]);

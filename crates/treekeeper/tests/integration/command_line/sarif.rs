@@ -96,7 +96,7 @@ fn sarif_names_rules_places_and_messages() {
         "relatedLocations": [
           {
             "message": {
-              "text": "first here"
+              "text": "first defined here"
             },
             "physicalLocation": {
               "artifactLocation": {
@@ -167,15 +167,15 @@ fn sarif_names_rules_places_and_messages() {
         "level": "error"
       },
       "fullDescription": {
-        "text": "A node has each property once. The type behind a node's name is the property `type`."
+        "text": "A node can set each property only once. A type after the node's name sets the `type` property."
       },
       "help": {
-        "text": "TK0106 duplicate-property: a property that is already defined\n\nA node has each property once. The type behind a node's name is the property\n`type`.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: keep one of the two lines.\n"
+        "text": "TK0106 duplicate-property: a property is defined twice\n\nA node can set each property only once. A type after the node's name sets the\n`type` property.\n\nWrong:\n\n    /crm : jvm\n      type = 'web'\n\nRight:\n\n    /crm : web\n\nFix: remove one of the two definitions.\n"
       },
       "id": "TK0106",
       "name": "duplicate-property",
       "shortDescription": {
-        "text": "a property that is already defined"
+        "text": "a property is defined twice"
       }
     }
     "#);

@@ -128,7 +128,7 @@ fn plan_says_where_it_saved_and_what_for() {
       |   ^^^
       = help: write a value after `=`: `name = 'text'`
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     No plan was saved.
     ");
     assert!(!scene.treekeeper.home().join("bad.json").exists());
@@ -322,8 +322,7 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1007]: the plan deletes 30 znodes, the budget is 100 in all and 30 % of a top-level znode
-      /a: 30 of 31 znodes, 97 %
+    refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: if this is intended, add `--allow-delete 30` to `treekeeper apply FILE` to allow it once
     ");
     assert_snapshot!(scene.said(&["apply", "plan.json", "--allow-delete", "30"]), @"
@@ -386,7 +385,7 @@ fn another_repository_and_another_cluster_are_refused() {
     );
     let reported = other.treekeeper.run(&["apply", plan]).expect(1).stderr;
     assert!(
-        reported.starts_with("error[TK1121]: the plan was made for "),
+        reported.starts_with("error[TK1121]: the plan was created for "),
         "{reported}"
     );
 }

@@ -199,11 +199,11 @@ pub fn scrubbed(text: &str) -> String {
 
 /// Makes what git said last as fresh as on a machine with nothing else to do.
 fn without_ages(text: &str) -> String {
-    let mut chunks = text.split(", as of ");
+    let mut chunks = text.split(" (fetched ");
     let first = chunks.next().unwrap_or_default().to_owned();
-    chunks.fold(first, |out, chunk| match chunk.split_once(" ago ") {
-        Some((_, rest)) => format!("{out}, as of 0s ago {rest}"),
-        None => format!("{out}, as of {chunk}"),
+    chunks.fold(first, |out, chunk| match chunk.split_once(" ago;") {
+        Some((_, rest)) => format!("{out} (fetched 0s ago;{rest}"),
+        None => format!("{out} (fetched {chunk}"),
     })
 }
 

@@ -277,7 +277,7 @@ fn it_starts_without_git_and_comes_up_with_it() {
     });
     let (status, verbose) = get(&address, "/readyz?verbose");
     assert!(
-        status == 200 && verbose.starts_with("zookeeper: ok\ngit: git has not"),
+        status == 200 && verbose.starts_with("zookeeper: ok\ngit: git has been unreachable"),
         "{verbose}"
     );
     std::fs::rename(&away, desk.repository.path()).expect("it is ours");
@@ -328,7 +328,7 @@ fn what_can_not_be_served_is_refused_before_it_starts() {
     ");
     assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is ok.");
     assert_snapshot!(refused(&["--listen", "somewhere"], 64), @r#"
-    error: cannot listen on "somewhere": this is no address with a port
+    error: cannot listen on "somewhere": expected an address with a port
     hint: use an address such as 127.0.0.1:7070 or [::1]:0
     "#);
     assert_snapshot!(refused(&["--poll", "0s"], 1), @"error[TK1110]: serve.poll and serve.rescan must be at least 1s");

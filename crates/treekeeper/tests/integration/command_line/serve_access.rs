@@ -120,12 +120,12 @@ fn tokens_are_read_again_when_asked() {
     let read = |header: &str| status(&address, "GET /api/v1/status", header);
     desk.treekeeper.file("tokens", "nonsense");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("still counts"), @"The new configuration is invalid; the previous one remains in effect.");
+    assert_snapshot!(daemon.line_with("remains in effect"), @"The new configuration is invalid; the previous one remains in effect.");
     assert_eq!(read(&first), 200);
     desk.treekeeper.file("tokens", "");
     let second = bearer(&token(&desk, "ben", "viewer"));
     daemon.signal("-HUP");
-    daemon.line_with("was read again");
+    daemon.line_with("Reloaded the configuration");
     assert_eq!((read(&first), read(&second)), (401, 200));
 }
 
@@ -178,7 +178,7 @@ fn a_browser_is_forgotten_with_its_token() {
     desk.treekeeper
         .file("tokens", format!("ben viewer {}", "0".repeat(64)));
     daemon.signal("-HUP");
-    daemon.line_with("was read again");
+    daemon.line_with("Reloaded the configuration");
     assert_eq!(status(&address, "GET /", &cookie), 303);
 }
 
@@ -234,13 +234,13 @@ fn everything_but_the_address_follows_the_configuration() {
 
     configure("listen = '127.0.0.1:1'\nmetrics = 'open'");
     daemon.signal("-HUP");
-    assert_snapshot!(daemon.line_with("can't move"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0, and cannot move to 127.0.0.1:1 without a restart");
-    daemon.line_with("still counts");
+    assert_snapshot!(daemon.line_with("cannot move"), @"error[TK1110]: treekeeper is listening on 127.0.0.1:0, and cannot move to 127.0.0.1:1 without a restart");
+    daemon.line_with("remains in effect");
     assert_eq!(answers(), [421, 401]);
 
     configure("listen = '127.0.0.1:0'\nmetrics = 'open'\nhosts = ['tk.example.com']");
     daemon.signal("-HUP");
-    daemon.line_with("was read again");
+    daemon.line_with("Reloaded the configuration");
     assert_eq!(answers(), [200, 200]);
     let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 7\n")]);
     daemon.signal("-HUP");

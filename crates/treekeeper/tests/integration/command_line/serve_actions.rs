@@ -74,7 +74,7 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
     push(&desk, 2);
     let refused = ada.run("sync", 5);
     assert!(
-        refused.contains("`treekeeper sync --force --server URL` overrides it"),
+        refused.contains("override it with `treekeeper sync --force --server URL`"),
         "{refused}"
     );
     let refused = ada.json("sync", 5);
@@ -140,7 +140,7 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
         "restore 1",
         "hosts remove web-1",
     ] {
-        assert!(otto.run(line, 1).contains("this needs admin"), "{line}");
+        assert!(otto.run(line, 1).contains("this action requires admin"), "{line}");
     }
     ada.run("sync --allow-delete 2", 0);
     assert!(otto.run("rollback 1 --dry-run", 0).contains("~ n = 2 -> 1"));
@@ -157,11 +157,11 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
     assert!(otto.run("restore 4 /app --dry-run", 0).contains("~ n = 2 -> 7"));
     assert!(
         ada.run("restore 4 /app", 0)
-            .contains("Healing of the restored znodes is paused")
+            .contains("Self-healing of the restored znodes is paused")
     );
     assert_eq!(desk.session.json("/app")["n"], 7);
     assert!(ada.run("restore 99", 1).contains("there is no backup 99"));
-    assert!(ada.run("hosts drain web-9", 1).contains("is remembered"));
+    assert!(ada.run("hosts drain web-9", 1).contains("is not on the roster"));
     for line in [
         "history",
         "history show 2",

@@ -67,7 +67,9 @@ fn a_daemon_blocks_until_an_admin_declines_the_backup() {
         request(&address, &head, body)
     };
     wait("the refusal", || {
-        send("GET /api/v1/status", &admin, "").1.contains("does not fit")
+        send("GET /api/v1/status", &admin, "")
+            .1
+            .contains("the backup exceeds")
     });
     assert!(desk.session.exists("/app/theirs"));
     assert_eq!(

@@ -113,14 +113,12 @@ fn resume_ends_each_kind_of_pause() {
         run(&format!("pause {held} --until 1h"));
     }
     assert!(
-        run("resume --heal /app/b").starts_with("A wider pause still applies. Healing of /app is paused")
+        run("resume --heal /app/b")
+            .starts_with("A wider pause still applies. Self-healing of /app is paused")
     );
-    assert_eq!(
-        run("resume --sync"),
-        "Syncs by daemons are no longer paused.\n"
-    );
+    assert_eq!(run("resume --sync"), "Automatic syncs are no longer paused.\n");
     assert_eq!(pauses(), 3);
-    assert!(run("resume --heal /app").contains("the 1 narrower pause left"));
+    assert!(run("resume --heal /app").contains("the remaining 1 narrower pause"));
     assert_eq!(pauses(), 2);
     run("resume --heal");
     assert_eq!(pauses(), 0);
@@ -168,7 +166,7 @@ fn healing_goes_on_beside_a_refusal_and_gives_up_a_fight() {
     wait("the reason", || {
         state(&address)["sentence"]
             .to_string()
-            .contains("It is not healed: ")
+            .contains("Self-healing failed: ")
     });
     for n in 2..5 {
         desk.session.set("/app", format!("{{\"n\":{n}}}").as_bytes());

@@ -230,6 +230,6 @@ fn a_browser_hears_what_changed() {
     desk.treekeeper
         .file("tokens", format!("ben viewer {}", "0".repeat(64)));
     daemon.signal("-HUP");
-    daemon.line_with("was read again");
+    daemon.line_with("Reloaded the configuration");
     news.for_each(drop);
 }

@@ -50,7 +50,7 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
     std::fs::write(&config, "[serve]\nsync = 'sometimes'\n").unwrap();
     daemon.signal("-HUP");
     daemon.line_with("sometimes");
-    daemon.line_with("the one before still counts");
+    daemon.line_with("the previous one remains in effect");
     let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
     std::fs::write(&config, "[serve]\nsync = 'auto'\n").unwrap();
     daemon.signal("-HUP");
@@ -96,9 +96,9 @@ fn another_replica_takes_over_when_one_is_killed() {
     let mut first = start("one");
     first.line_with("Synced to");
     let mut second = start("two");
-    second.line_with("Another replica leads");
+    second.line_with("Another replica is the leader");
     let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
     first.signal("-KILL");
-    second.line_with("This replica leads");
+    second.line_with("This replica is the leader");
     wait("the sync", || scene.session.text("/hosts").contains(&commit));
 }

@@ -73,7 +73,7 @@ fn blame_names_the_owner() {
     let scene = solr();
     scene.session.create("/configs/b", b"");
     scene.session.create("/configs/b/overlay", b"");
-    assert_snapshot!(scene.printed(&["blame", "/configs/b/overlay"]), @"No file of <first short> defines /configs/b/overlay: it belongs to an application, and treekeeper ignores it (/configs/*/overlay in `ignore` of [ownership] in the repository).");
+    assert_snapshot!(scene.printed(&["blame", "/configs/b/overlay"]), @"No file in <first short> defines /configs/b/overlay: it belongs to an application, and treekeeper ignores it (/configs/*/overlay in `ignore` of [ownership] in the repository).");
     assert_snapshot!(scene.printed(&["blame", "/configs/a/schema"]).lines().last().unwrap(), @"owner   an application: treekeeper only creates it if it is absent (/configs/*/schema in `create_only` of [ownership] in the repository)");
     for path in ["/configs/b/overlay", "/configs/a/schema"] {
         check(

@@ -120,10 +120,7 @@ fn a_result_is_printed_to_its_end() {
     assert_eq!(printed["outcome"], "applied");
     assert_eq!(output.status.code(), Some(130));
     let said = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        said.ends_with("nothing of it is left to the next sync.\n"),
-        "{said}"
-    );
+    assert!(said.ends_with("nothing is left for the next sync.\n"), "{said}");
 }
 
 /// A treekeeper that is killed ends nothing; whoever needs its mirror next does.
@@ -167,7 +164,7 @@ fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
     assert!(
         output
             .stderr
-            .contains("batches are in the tree, which is marked as incomplete")
+            .contains("batches were applied, which is marked as incomplete")
     );
     assert_eq!(scene.candidates(), Vec::<String>::new());
     assert_eq!(scene.version(), false);
@@ -229,10 +226,7 @@ fn one_signal_that_comes_twice_counts_once() {
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(143));
     let said = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        said.ends_with("hint: the next sync starts over\n"),
-        "{said}"
-    );
+    assert!(said.ends_with("hint: the next sync starts over\n"), "{said}");
     assert_eq!(candidates(&scene), 1);
 }
 

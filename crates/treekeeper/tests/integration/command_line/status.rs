@@ -22,7 +22,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  <first short>
     ");
@@ -44,7 +44,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>
     host      web-2  old  behind  error: no space\u{1b}[31m

@@ -25,7 +25,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     deployed  <first short> by MACHINE at TIME
     note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
@@ -81,7 +81,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     version   None
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
+    branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  012345678901  error: disk\u{1b}[31m full
     host      web-2  fine
@@ -189,7 +189,7 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
         "--reason",
         "a drill",
     ]);
-    assert_snapshot!(said, @"Syncs by daemons are paused until TIME by MACHINE: a drill.");
+    assert_snapshot!(said, @"Automatic syncs are paused until TIME by MACHINE: a drill.");
     scene.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
     assert_eq!(version(&scene), before);
     assert_snapshot!(scene.printed(&["status"]), @"
@@ -197,12 +197,12 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
-    branch    is deployed (fetched 0s ago; --fetch refreshes)
-    paused    syncs by daemons until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
-    paused    healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
+    branch    up to date (fetched 0s ago; --fetch refreshes)
+    paused    automatic syncs until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
+    paused    self-healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free
     ");
-    assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Syncs by daemons are no longer paused.");
+    assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
     assert!(!scene.printed(&["status"]).contains("daemons"));
     assert_snapshot!(scene.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal

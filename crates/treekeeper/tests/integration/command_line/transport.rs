@@ -240,7 +240,7 @@ fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
         let said = output
             .stderr
             .lines()
-            .any(|line| line.starts_with("error[TK1204]: couldn't fetch "));
+            .any(|line| line.starts_with("error[TK1204]: cannot fetch "));
         let hinted = output.stderr.lines().any(|line| line.starts_with("hint: "));
         assert!(said && hinted, "cut after {bytes} bytes: {}", output.stderr);
         // The last good state can still be inspected.
@@ -272,7 +272,7 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
         scene.refusal(&["sync", "--url", "git@git.example.com:trees"], 1)
     };
     assert_snapshot!(said_by_ssh("ssh: connect to host git.example.com port 22: Connection refused"), @"
-    warning: couldn't reach git@git.example.com:trees: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository; trying again in 1ms, attempt 2 of 2
+    warning: cannot reach git@git.example.com:trees: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository; retrying in 1ms (attempt 2 of 2)
     error[TK1204]: cannot fetch git@git.example.com:trees after 2 attempts: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository
     hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
     ");

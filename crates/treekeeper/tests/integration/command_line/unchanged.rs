@@ -30,7 +30,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     let said = r"
     INFO VCS Version: <readme>
     INFO ZK Version: <first>
-    The tree of <readme short> is that of <first short>, which is deployed: the version stays there (bump = TREE).
+    <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = TREE).
     ";
     let lines = |text: &str| {
         text.replace("\"tree\"", "TREE")
@@ -72,7 +72,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     assert_snapshot!(plan, @r#"
     Nothing to change: 1 znode is in sync.
     Plan for commit <readme short>:
-    The tree of <readme short> is that of <first short>, which is deployed: the version stays there (bump = "tree").
+    <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = "tree").
     "#);
     let json: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(scene.words(&json["stays_at"].to_string()), "\"<first>\"");

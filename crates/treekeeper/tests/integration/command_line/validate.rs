@@ -64,7 +64,7 @@ fn validate_reads_files_and_directories() {
       | -- first defined here
       = help: merge the two definitions, or rename this file to .zkx to make it an overlay
 
-    error: the tree files have 2 errors
+    error: found 2 errors in the files
     ");
     assert_eq!(output.stdout, "");
     let output = treekeeper.run(&["validate", "--json", "trees"]).expect(1);
@@ -102,7 +102,7 @@ fn validate_reads_files_and_directories() {
     }
     "#);
     assert_eq!(output.stderr, "");
-    assert_snapshot!(treekeeper.run(&["validate", "absent.zk"]).expect(1).stderr, @"error[TK1209]: couldn't stat absent.zk: No such file or directory (os error 2)");
+    assert_snapshot!(treekeeper.run(&["validate", "absent.zk"]).expect(1).stderr, @"error[TK1209]: cannot stat absent.zk: No such file or directory (os error 2)");
     let said = treekeeper.run(&["validate"]).expect(1).stderr;
     assert!(said.contains("no tree files in ."), "{said}");
 }
@@ -193,19 +193,20 @@ fn the_help_of_validate() {
     Usage: treekeeper validate [OPTIONS] [PATH]...
 
     Arguments:
-      [PATH]...  Tree files and the repository's treekeeper.toml, or their directory; of several, each
-                 is a layer over those before it [default: .]
+      [PATH]...  Tree files and the repository file, or their directory; several directories are layered
+                 in order [default: the current directory, or its nearest parent in the clone that has
+                 such files]
 
     Options:
-          --format <FORMAT>  How to report [default: text] [possible values: text, json, sarif]
+          --format <FORMAT>  Output format [default: text] [possible values: text, json, sarif]
       -h, --help             Print help (see more with '--help')
 
     Examples:
       treekeeper validate                         check the current directory
-      treekeeper validate --format sarif trees    for code hosts that show errors beside the lines
+      treekeeper validate --format sarif trees    produce annotations for a code host
 
-    Exit codes: 0 nothing is wrong, apart from warnings, 1 something is; `treekeeper explain CODE`
-    explains an error.
+    Exit codes: 0 no errors (warnings are allowed), 1 errors. `treekeeper explain CODE` explains an
+    error.
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");
@@ -249,9 +250,9 @@ fn the_settings_beside_the_files_are_read_as_a_sync_reads_them() {
     // It doesn't count as a tree file, and a link is not followed.
     fs::remove_file(treekeeper.home().join("trees/treekeeper.toml")).unwrap();
     std::os::unix::fs::symlink("nowhere", treekeeper.home().join("trees/treekeeper.toml")).unwrap();
-    assert_snapshot!(treekeeper.run(&["validate", "trees"]).expect(1).stderr, @r"
+    assert_snapshot!(treekeeper.run(&["validate", "trees"]).expect(1).stderr, @"
     error[TK1207]: trees/treekeeper.toml is a symbolic link, not a regular file
-    hint: commit the text itself in place of the link trees/treekeeper.toml
+    hint: replace the link trees/treekeeper.toml with the file itself
     ");
 }
 
@@ -266,7 +267,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |                  ^^^^^^^^^^
       = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     "#);
     assert_snapshot!(said("# ours\nzookeeper = 'evil:2181'\n"), @"
     error[TK1110]: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`, `ownership`
@@ -276,7 +277,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       | ^^^^^^^^^
       = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     assert_snapshot!(said("[delete\n"), @"
     error[TK1110]: unclosed table, expected `]`
@@ -286,7 +287,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |        ^
       = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
-    error: the tree files have 1 error
+    error: found 1 error in the files
     ");
     assert!(said("[delete]\nprotect = 'x'\n").contains(" --> trees/treekeeper.toml:2:11\n"));
     let treekeeper = with_settings("[delete]\nprotect = ['/a', 'roles/**']\n");

@@ -43,7 +43,7 @@ fn a_broken_file_ends_validate_plan_and_sync() {
     6 | paths = ['/configs/**']
       |         --------------- required by this rule
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     ");
     for command in [&["plan"][..], &["sync", "--dry-run"], &["sync", "--force"]] {
         assert!(scene.refusal(command, 1).contains("error[TK1380]"), "{command:?}");
@@ -118,7 +118,7 @@ fn rules_judge_the_result_of_the_layers() {
     11 | schema = '../schemas/app.json'
        |          --------------------- required by this rule
 
-    error[TK1380]: /app/keys/list is not valid JSON: the text ends while parsing a list
+    error[TK1380]: /app/keys/list is not valid JSON: unexpected end of input while parsing a list
       --> base/keys.yaml:2:1
        |
      2 | list: '[1'
@@ -138,7 +138,7 @@ fn rules_judge_the_result_of_the_layers() {
     11 | schema = '../schemas/app.json'
        |          --------------------- required by this rule
 
-    error: the tree files have 3 errors; nothing was written
+    error: found 3 errors in the files; nothing was written
     "#);
 }
 
@@ -178,7 +178,7 @@ fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
       |   ^^^^
       = help: a schema and every file that it refers to must be in the commit; nothing is fetched
 
-    error: the tree files have 1 error; nothing was written
+    error: found 1 error in the files; nothing was written
     "#);
     assert!(validate(&scene, &["trees"], 1).contains("TK1382"));
     commit("linked", r#"{"$ref": "link/outside.json"}"#);

@@ -58,7 +58,7 @@ fn every_forge_is_believed_and_counted() {
         headers.push(signature);
         let looking = (202, "looking\n".to_owned());
         assert_eq!(deliver(&address, &headers, body), looking, "{forge}");
-        let repeated = (202, "received before\n".to_owned());
+        let repeated = (202, "duplicate delivery\n".to_owned());
         assert_eq!(deliver(&address, &headers, body), repeated, "{forge}");
         assert_eq!(counted(&address, forge, "repeated"), "1");
         assert_eq!(deliver(&address, &headers, &format!("{body} ")).0, 401, "{forge}");
@@ -173,7 +173,7 @@ fn the_first_refusal_of_each_cause_is_logged() {
     let said = daemon.messages_until_ended("-TERM");
     let causes: Vec<&str> = said
         .lines()
-        .filter_map(|line| Some(line.split_once("webhook was refused: ")?.1))
+        .filter_map(|line| Some(line.split_once("ejected a webhook: ")?.1))
         .collect();
     assert_eq!(
         causes,
@@ -190,7 +190,7 @@ fn a_new_secret_counts_without_a_reload() {
     let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
     desk.treekeeper
         .file("hook-secret", "another secret of some length");
-    daemon.line_with("were reloaded");
+    daemon.line_with("Reloaded the changed");
     let sent = |secret: &str| deliver(&address, &[format!("X-Gitlab-Token: {secret}")], "{}").0;
     assert_eq!((sent(SECRET), sent("another secret of some length")), (401, 202));
 }

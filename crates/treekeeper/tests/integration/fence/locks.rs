@@ -79,7 +79,11 @@ fn lock_wait_ends() {
     other_client.hold();
     let output = scene.sync(&["--lock-wait", "1"]).expect(6);
     assert_eq!(output.log().last().unwrap(), REFUSED);
-    assert!(output.stderr.contains("still after 1 s"), "{}", output.stderr);
+    assert!(
+        output.stderr.contains("even after waiting 1 s"),
+        "{}",
+        output.stderr
+    );
     expect_before(&scene, &before);
     other_client.release();
     assert_eq!(scene.candidates(), Vec::<String>::new());

@@ -117,7 +117,7 @@ fn a_server_that_is_gone_for_good_leaves_the_outcome_unknown() {
         let errors = output
             .stderr
             .lines()
-            .filter(|line| line.starts_with("error[TK1101]: whether the plan was applied"));
+            .filter(|line| line.starts_with("error[TK1101]: it is unknown whether the plan was applied"));
         assert_eq!(errors.count(), 1, "{}", output.stderr);
         match fate {
             Fate::BeforeAndDark => expect_before(&scene, &before),

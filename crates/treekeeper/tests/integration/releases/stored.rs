@@ -203,7 +203,7 @@ fn a_saved_plan_is_applied() {
             refusal["reasons"][0]
                 .as_str()
                 .unwrap()
-                .starts_with("the plan was made for 127.0.0.1:")
+                .starts_with("the plan was created for 127.0.0.1:")
         );
 
         let plan = moved_to(&cluster, &release.read("plan.json"));

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-/// The hosts' side, `treekeeper agent`.
+/// The agent that deploys on a host, `treekeeper agent`.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AgentKeys {
@@ -59,7 +59,7 @@ pub struct AgentKeys {
     pub file: Vec<FileKeys>,
 }
 
-/// A number, or a text such as `25%`.
+/// A number, or a percentage such as `25%`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum CountKey {

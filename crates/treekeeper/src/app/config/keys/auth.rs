@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-/// What is not printed.
+/// Values that are masked in output.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct SecretKeys {
@@ -14,7 +14,7 @@ pub struct SecretKeys {
     pub names: Vec<String>,
 }
 
-/// Identity and credentials for ZooKeeper. Secrets are never in this file: it says where they are, as { file =
+/// Credentials for ZooKeeper. This file never contains a secret, only a reference: { file =
 /// "/etc/treekeeper/digest" } or { env = "NAME" }.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
@@ -39,7 +39,7 @@ pub struct AuthKeys {
     pub tls: Option<TlsKeys>,
 }
 
-/// TLS to ZooKeeper, with PEM files; an empty section trusts the authorities that the system trusts.
+/// TLS to ZooKeeper, with PEM files; an empty section uses the system's certificate authorities.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsKeys {

@@ -52,7 +52,7 @@ pub struct ServeKeys {
     pub tls: ServeTlsKeys,
 }
 
-/// TLS of the daemon, with PEM files; they are read again when they change.
+/// TLS for the daemon, with PEM files that are reloaded when they change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServeTlsKeys {
@@ -78,7 +78,7 @@ pub enum MetricsKey {
     Open,
 }
 
-/// Webhooks of the git server, which make a push live at once.
+/// Webhooks from the git server, which trigger a fetch immediately.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct WebhookKeys {
@@ -92,7 +92,7 @@ pub struct WebhookKeys {
     pub previous: Option<SecretPlace>,
 }
 
-/// One of `[[notify]]`: a command, an address or Slack.
+/// A recipient of notifications: a command, a URL or Slack.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NotifyKeys {
@@ -110,7 +110,7 @@ pub struct NotifyKeys {
     pub events: Option<Vec<Event>>,
 }
 
-/// What the code host shows beside a commit: whether it is deployed.
+/// Commit statuses, which show on the code host whether a commit is deployed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct CommitStatusKeys {

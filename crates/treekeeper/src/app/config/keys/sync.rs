@@ -14,7 +14,7 @@ use crate::app::duration::seconds;
 use crate::git::{self, ProcessLimits, ReadLimits};
 use crate::zk::SessionOptions;
 
-/// Top-level znodes of running systems.
+/// Top-level znodes that hold runtime state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct RootKeys {
@@ -22,7 +22,7 @@ pub struct RootKeys {
     pub allow: Vec<String>,
 }
 
-/// Where the hosts are, and which of them a sync and a rollout wait for.
+/// The hosts znode, and the hosts that syncs and rollouts wait for.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HostsKeys {
@@ -127,7 +127,8 @@ pub enum HistoryKey {
     Any,
 }
 
-/// Bytes, counts and times. The defaults fit most; what goes over a limit is refused before anything is written.
+/// Size, count and time limits. The defaults suit most clusters; input that exceeds a limit is rejected before
+/// anything is written.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitKeys {
@@ -184,7 +185,7 @@ pub struct LimitKeys {
     pub git_memory_bytes: u64,
 }
 
-/// The delete budget: a plan that deletes more is refused until it is allowed once, with --allow-delete.
+/// The delete budget: a plan that deletes more is blocked until you pass --allow-delete.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeleteKeys {
@@ -204,7 +205,7 @@ pub struct DeleteKeys {
     pub prune_roots: bool,
 }
 
-/// Znodes that belong to applications. A repository can list its own in its treekeeper.toml.
+/// Znodes that belong to applications. The repository file can list more.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OwnershipKeys {
@@ -214,7 +215,7 @@ pub struct OwnershipKeys {
     pub create_only: Vec<String>,
 }
 
-/// Copies of overwritten znodes that git cannot give back, for `treekeeper restore`.
+/// Backups of overwritten data that is not in git, for `treekeeper restore`.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupKeys {

@@ -171,6 +171,8 @@ codes! {
     UNPARSABLE = "TK0580";
     /// A validation rule that matches no znode.
     IDLE_RULE = "TK0581";
+    /// A znode that the files define and `[ownership]` ignores.
+    IGNORED_ZNODE = "TK0582";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.

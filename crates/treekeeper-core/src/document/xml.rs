@@ -30,9 +30,10 @@ pub(super) fn check(text: &str) -> Result<(), SyntaxError> {
         Error::UnexpectedCloseTag(open, closed, _) if open == WRAPPER => {
             SyntaxError::new(at, format!("the element '{closed}' was not opened"))
         }
-        Error::UnknownToken(_) => {
-            SyntaxError::new(at, "unexpected text or markup; a document has one root element")
-        }
+        Error::UnknownToken(_) => SyntaxError::new(
+            at,
+            "unexpected text or markup; a document must have exactly one root element",
+        ),
         _ => SyntaxError::new(at, message),
     })
 }

@@ -33,7 +33,7 @@ pub enum Bump {
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum OnDrift {
-    /// Make the whole tree match the commit, after backing the drift up.
+    /// Make the whole tree match the commit, after backing up the drift.
     #[default]
     Overwrite,
     /// Write only the znodes that the commit changed.

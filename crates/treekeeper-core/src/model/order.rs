@@ -259,15 +259,15 @@ impl fmt::Display for What {
             } => format!("sync of {revision}{overrides}"),
             What::Sync { .. } | What::SyncWith { .. } => format!("sync{}", self.overrides()),
             What::Rollback { target, .. } | What::RollbackWith { target, .. } => {
-                format!("rollback to {target}{}", self.overrides())
+                format!("rollback {target}{}", self.overrides())
             }
-            What::Restore { number, paths, .. } if paths.is_empty() => format!("restore of backup {number}"),
+            What::Restore { number, paths, .. } if paths.is_empty() => format!("restore backup {number}"),
             What::Restore { number, paths, .. } => {
-                format!("restore of {} from backup {number}", listed(paths, NAMED_MAX))
+                format!("restore {} from backup {number}", listed(paths, NAMED_MAX))
             }
-            What::Drain { host, end: false } => format!("drain of host {host}"),
-            What::Drain { host, end: true } => format!("end of the drain of host {host}"),
-            What::RemoveHost { host } => format!("removal of host {host}"),
+            What::Drain { host, end: false } => format!("drain host {host}"),
+            What::Drain { host, end: true } => format!("stop draining host {host}"),
+            What::RemoveHost { host } => format!("remove host {host}"),
             What::HealCommit { commit, path } => {
                 format!("{} to {commit:.12}", What::Heal { path: path.clone() })
             }
@@ -277,20 +277,20 @@ impl fmt::Display for What {
                 version: Some(version),
                 force: by_force,
             } => format!("resume with {version}{}", force(by_force)),
-            What::Pause(Hold::Sync { until }) if until.is_zero() => "end of the pause of syncs".to_owned(),
+            What::Pause(Hold::Sync { until }) if until.is_zero() => "resume automatic syncs".to_owned(),
             What::Pause(Hold::Heal { path, until }) if until.is_zero() => {
                 format!(
-                    "end of the pause of healing {}",
+                    "resume self-healing of {}",
                     path.as_ref().map_or("/", ZnodePath::as_str)
                 )
             }
-            What::Pause(Hold::Hosts) => "pause of the hosts".to_owned(),
-            What::Pause(Hold::Sync { until }) => format!("pause of syncs until {until:.0}"),
-            What::Pause(Hold::Heal { path: None, until }) => format!("pause of healing until {until:.0}"),
+            What::Pause(Hold::Hosts) => "pause host deploys".to_owned(),
+            What::Pause(Hold::Sync { until }) => format!("pause automatic syncs until {until:.0}"),
+            What::Pause(Hold::Heal { path: None, until }) => format!("pause self-healing until {until:.0}"),
             What::Pause(Hold::Heal {
                 path: Some(path),
                 until,
-            }) => format!("pause of healing {path} until {until:.0}"),
+            }) => format!("pause self-healing of {path} until {until:.0}"),
             What::Unpin => "unpin".to_owned(),
             What::Abort => "abort".to_owned(),
             What::Heal { path: None } => "heal".to_owned(),

@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::protect::{ANY_DEPTH, Glob, name_matches};
+use super::tree::Tree;
 use super::{Mount, ZnodePath, printable, quoted};
 
 /// The most globs of one `[ownership]` section.
@@ -108,6 +109,14 @@ impl OwnershipRule {
             share: Share::MountIgnore,
             source,
         })
+    }
+
+    /// Returns the warning about a znode that the files define and this rule ignores; safe to print.
+    pub fn overriding(&self, path: &ZnodePath) -> String {
+        let (path, glob) = (printable(path.as_str()), printable(&self.written));
+        format!(
+            "{path} is defined in the files but never synced, because it matches {glob} in `ownership.ignore`"
+        )
     }
 }
 
@@ -233,6 +242,28 @@ impl Ownership {
     /// Returns how much of a znode is left to the application; `None` if git owns it.
     pub fn share(&self, path: &ZnodePath) -> Option<Share> {
         self.at(path).rule.map(|rule| rule.share)
+    }
+
+    /// Returns the first ignored znodes of a tree, without those below them, each with its rule.
+    pub fn ignored_in<T>(&self, tree: &Tree<T>) -> Vec<(ZnodePath, &OwnershipRule)> {
+        const FOUND_MAX: usize = 5;
+        let mut found = Vec::new();
+        let mut open = vec![(tree.root(), self.at(&ZnodePath::root()))];
+        while let Some((id, lookup)) = open
+            .pop()
+            .filter(|_| self.has_ignores() && found.len() < FOUND_MAX)
+        {
+            match lookup.rule.filter(|_| lookup.is_ignored()) {
+                Some(rule) => found.push((tree.path(id), rule)),
+                None if lookup.reached.is_empty() => {}
+                None => open.extend(
+                    tree.children(id)
+                        .map(|child| (child, lookup.child(tree.name(child)))),
+                ),
+            }
+        }
+        found.sort_by(|one, other| one.0.cmp(&other.0));
+        found
     }
 
     /// Returns whether a znode is ignored.

@@ -215,7 +215,7 @@ impl Operation {
         }
     }
 
-    /// Warns of validation rules that match nothing, and of written znodes without a rule that don't parse.
+    /// Warns of rules that match nothing, written znodes without a rule that don't parse, and ignored definitions.
     fn warn_of_content(&mut self, plan: &Plan) {
         let Some(desired) = &self.files.desired else {
             return;
@@ -224,6 +224,13 @@ impl Operation {
         let (written, secrets) = (written.map(Change::path), &self.context.secrets);
         for warning in self.files.validated.warnings(desired, written, secrets) {
             self.receipt.warn_once(warning);
+        }
+        // A daemon, which has a memory, plans too often to walk the tree each time.
+        if self.memory.is_none() && self.options.mode != Mode::Apply {
+            for (path, rule) in desired.ownership.ignored_in(&desired.tree) {
+                self.receipt
+                    .warn_once(format!("{} [{}]", rule.overriding(&path), Code::IGNORED_ZNODE));
+            }
         }
     }
 

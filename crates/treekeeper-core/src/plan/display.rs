@@ -174,7 +174,7 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
     }
     if plan.is_empty() && !plan.left.is_empty() {
         return format!(
-            "Nothing to change: the drift of {} is kept.",
+            "Nothing to change; drift is kept in {}.",
             number(plan.left.len(), "znode")
         );
     }

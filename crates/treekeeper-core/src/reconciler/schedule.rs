@@ -30,10 +30,10 @@ pub struct Schedule {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Syncing {
-    /// Deploy it.
+    /// Deploy each new commit.
     #[default]
     Auto,
-    /// Plan it and wait for a sync.
+    /// Plan each new commit, and wait for a sync action.
     Manual,
 }
 
@@ -41,12 +41,12 @@ pub enum Syncing {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Drift {
-    /// Don't look for them.
+    /// Do not check for drift.
     Off,
-    /// Report them.
+    /// Report drift.
     #[default]
     Report,
-    /// Revert them, at most three times an hour where they come back.
+    /// Revert drift; if it recurs, at most three times an hour.
     Heal,
 }
 

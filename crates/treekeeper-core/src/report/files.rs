@@ -55,6 +55,9 @@ impl ValidationReport {
             mounts => format!("{}, ", counted(mounts, "mount")),
         };
         let (files, znodes) = (counted(self.files, "file"), counted(self.znodes, "znode"));
+        if self.files == 0 && self.mounts > 0 {
+            return format!("{mounts}{znodes}");
+        }
         format!("{files}, {mounts}{znodes}")
     }
 }

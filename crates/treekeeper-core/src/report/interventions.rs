@@ -230,13 +230,12 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
     let count = counted(cluster.hosts.len(), "host");
     match (cluster.hosts.len(), behind.len()) {
         (0, _) => Vec::new(),
-        (1, 0) => vec!["The host already runs it.".to_owned()],
-        (_, 0) => vec![format!("All {count} already run it.")],
+        (1, 0) => vec!["The host is already running it.".to_owned()],
+        (2, 0) => vec!["Both hosts are already running it.".to_owned()],
+        (_, 0) => vec![format!("All {count} are already running it.")],
         (_, lagging) => {
-            let head = format!(
-                "{lagging} of {count} can deploy it now; syncs of other commits are blocked \
-                 until they have:"
-            );
+            let head =
+                format!("{lagging} of {count} must still deploy it before another commit can be synced:");
             let shown = behind.iter().take(HOSTS_LISTED_MAX).map(|host| behind_line(host));
             let rest = lagging.saturating_sub(HOSTS_LISTED_MAX);
             let rest = (rest > 0).then(|| format!("  and {rest} more: `treekeeper status` lists them all"));

@@ -11,51 +11,53 @@ const NAMED_MAX: usize = 5;
 pub fn step(request: &Request) -> String {
     match request {
         Request::ReadCluster(Depth::Versions) => {
-            "reads the cluster version and treekeeper's state".to_owned()
+            "reading the cluster version and treekeeper's state".to_owned()
         }
         Request::ReadCluster(Depth::Hosts | Depth::Fleet | Depth::Permitted) => {
-            "reads the hosts, which must all run the deployed commit".to_owned()
+            "reading the hosts, which must all run the deployed commit".to_owned()
         }
         Request::Fetch { known, .. } => fetch(known),
         Request::Relate { deployed, target } => {
-            format!("checks that {target:.12} descends from the deployed commit {deployed:.12}")
+            format!("checking that {target:.12} descends from the deployed commit {deployed:.12}")
         }
-        Request::ReadFiles { revision, .. } => format!("reads the tree files of {revision:.12}"),
-        Request::Prepare { .. } => "creates any missing znodes that a sync needs".to_owned(),
-        Request::AcquireLock(..) => "acquires the cluster lock, then rereads the cluster".to_owned(),
+        Request::ReadFiles { revision, .. } => format!("reading the tree files of {revision:.12}"),
+        Request::Prepare { .. } => "creating any missing znodes that a sync needs".to_owned(),
+        Request::AcquireLock(..) => "acquiring the cluster lock, then rereading the cluster".to_owned(),
         Request::Observe(scope) => observe(scope),
-        Request::Approve(_) => "runs the [[before_sync]] commands on the plan".to_owned(),
-        Request::ReadStore(_) => "lists the backups, and reads the ACLs of the znodes to back up".to_owned(),
+        Request::Approve(_) => "running the [[before_sync]] commands on the plan".to_owned(),
+        Request::ReadStore(_) => {
+            "listing the backups, and reading the ACLs of the znodes to back up".to_owned()
+        }
         Request::Commit(commitment) => commit(commitment),
         Request::CheckOnServer { .. } => {
-            "checks the plan on the server, with transactions that cannot commit".to_owned()
+            "checking the plan on the server, with transactions that cannot commit".to_owned()
         }
-        Request::CheckAccess(_) => "reads the ACLs of the znodes that the plan changes".to_owned(),
-        Request::Barrier => "the reply was lost: checks whether the transaction was applied".to_owned(),
+        Request::CheckAccess(_) => "reading the ACLs of the znodes that the plan changes".to_owned(),
+        Request::Barrier => "the reply was lost: checking whether the transaction was applied".to_owned(),
         Request::Reopen => {
-            "the session was lost: opens a new one, and waits until the old one can no longer \
+            "the session was lost: opening a new one, and waiting until the old one can no longer \
              write"
                 .to_owned()
         }
-        Request::ReadBack(_) => "verifies the written znodes".to_owned(),
-        Request::Release => "releases the lock".to_owned(),
-        Request::Done(_) => "is done".to_owned(),
+        Request::ReadBack(_) => "verifying the written znodes".to_owned(),
+        Request::Release => "releasing the lock".to_owned(),
+        Request::Done(_) => "done".to_owned(),
     }
 }
 
 fn fetch(known: &KnownCommits) -> String {
     match &known.deployed {
-        Some(deployed) => format!("fetches the commit to deploy; {deployed:.12} is deployed"),
-        None => "fetches the commit to deploy; nothing is deployed yet".to_owned(),
+        Some(deployed) => format!("fetching the commit to deploy; {deployed:.12} is deployed"),
+        None => "fetching the commit to deploy; nothing is deployed yet".to_owned(),
     }
 }
 
 fn observe(scope: &Scope) -> String {
     let paths: Vec<&ZnodePath> = scope.subtrees.iter().chain(&scope.nodes).collect();
     match paths.as_slice() {
-        [] => "has nothing to compare: the files define no znodes".to_owned(),
+        [] => "nothing to compare: the files define no znodes".to_owned(),
         paths => format!(
-            "compares {} with the files, to write only the differences",
+            "comparing {} with the files, to write only the differences",
             printable(&listed(paths, NAMED_MAX))
         ),
     }
@@ -64,9 +66,9 @@ fn observe(scope: &Scope) -> String {
 fn commit(commitment: &Commitment) -> String {
     let changes = counted(commitment.plan().changes.len(), "change");
     match commitment.transactions().len() {
-        1 => format!("sends {changes} in one atomic transaction"),
+        1 => format!("sending {changes} in one atomic transaction"),
         several => format!(
-            "sends {changes} in {several} consecutive transactions, because they do not fit \
+            "sending {changes} in {several} consecutive transactions, because they do not fit \
              into one"
         ),
     }

@@ -168,7 +168,7 @@ fn mounts(bytes: &[u8]) -> Result<Vec<Declared>, Problem> {
     let settings = engine::repository_settings(&Arc::new(file)).map_err(|fault| {
         Problem::error(format!("{SETTINGS_FILE}: {}", fault.message))
             .with_code(SettingsFault::CODE)
-            .with_hint(SettingsFault::HINT)
+            .with_hint(fault.hint())
     })?;
     Ok(settings.mounts)
 }

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use treekeeper_core::code::Code;
 use treekeeper_core::layer::validation::{Rule, Sources};
 use treekeeper_core::layer::{self, Declared, Rules};
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Layers, printable};
+use treekeeper_core::model::{DesiredTree, Layers, Ownership, OwnershipRule, ZnodePath, printable};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile};
@@ -115,9 +116,11 @@ impl TreeFiles {
         let rules = with_values.as_ref().unwrap_or(rules);
         let (desired, mut diagnostics) = layer::read(&self.files, rules);
         let (mut protect, mut mounts, mut validate) = (Vec::new(), Vec::new(), Vec::new());
+        let mut owners = Vec::new();
         for (file, beside) in &self.settings {
             match engine::repository_settings(file) {
                 Ok(settings) => {
+                    owners.push((file, settings.ownership));
                     protect.extend(settings.protect);
                     let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
                     validate.extend(
@@ -146,6 +149,11 @@ impl TreeFiles {
         };
         if let Some(desired) = desired.as_ref().filter(|_| diagnostics.is_empty()) {
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
+            warnings.extend(
+                owners
+                    .iter()
+                    .flat_map(|(file, ownership)| ignored(file, ownership, desired)),
+            );
             let found = self.validate(desired, validate, &mounts, rules).into_iter();
             let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
             warnings.extend(warned);
@@ -232,6 +240,32 @@ impl TreeFiles {
     }
 }
 
+/// Returns a warning for the znodes that the files define and a repository file ignores.
+fn ignored(file: &Arc<SourceFile>, ownership: &Ownership, desired: &DesiredTree) -> Vec<Diagnostic> {
+    let source = file.readable();
+    let text = String::from_utf8_lossy(&source.bytes);
+    let warning = |(path, rule): (ZnodePath, &OwnershipRule)| Diagnostic {
+        code: Code::IGNORED_ZNODE,
+        message: rule.overriding(&path),
+        primary: Label {
+            source: Arc::clone(&source),
+            span: text
+                .find(&*rule.written)
+                .map_or(0..0, |start| start..start + rule.written.len()),
+            text: String::new(),
+        },
+        secondary: None,
+        help: Some(
+            "to manage the znode, remove the glob; otherwise, remove the znode from the files".to_owned(),
+        ),
+    };
+    ownership
+        .ignored_in(&desired.tree)
+        .into_iter()
+        .map(warning)
+        .collect()
+}
+
 /// Returns the deepest directory that holds all of these, or is one of them.
 fn common(paths: &[PathBuf]) -> PathBuf {
     let (first, others) = paths
@@ -291,6 +325,7 @@ impl Verdict {
 pub(super) fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnostic {
     Diagnostic {
         code: SettingsFault::CODE,
+        help: Some(fault.hint().to_owned()),
         message: fault.message,
         primary: Label {
             source: file.readable(),
@@ -298,6 +333,5 @@ pub(super) fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) 
             text: String::new(),
         },
         secondary: None,
-        help: Some(SettingsFault::HINT.to_owned()),
     }
 }

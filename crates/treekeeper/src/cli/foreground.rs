@@ -16,7 +16,7 @@ use crate::app::Problem;
 /// # Errors
 /// A stream that cannot be written to.
 pub fn report_checked(global: &Global) -> Result<Exit, Problem> {
-    say::say("The configuration is ok.");
+    say::say("The configuration is valid.");
     if global.json {
         reply::print_ok(Nothing {})?;
     }

@@ -49,7 +49,7 @@ pub struct Global {
     /// Explain each decision on standard error; -vv also shows the requests to ZooKeeper and git
     #[arg(short, long, global = true, action = ArgAction::Count)]
     pub verbose: u8,
-    /// Print errors only
+    /// Suppress logs and summaries; print only errors and requested output
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     pub quiet: bool,
     /// Write standard error as a structured log with timestamps [default: plain text]

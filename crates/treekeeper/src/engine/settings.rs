@@ -157,8 +157,17 @@ impl SettingsFault {
     /// The code that `explain` describes.
     pub const CODE: Code = Code::CONFIGURATION;
 
-    /// The next step.
-    pub const HINT: &str = "the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)";
+    /// Returns the next step.
+    pub fn hint(&self) -> &'static str {
+        // Only an unknown section or key can be one of the other file.
+        if self.message.starts_with("unknown field") {
+            "check the spelling: the repository file accepts only [[mount]], [[validate]], [ownership] and \
+             `delete.protect`; other keys belong in the machine configuration \
+             (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
+        } else {
+            "correct the repository file, and check it with `treekeeper validate`"
+        }
+    }
 
     fn new(message: &str, span: Option<Range<usize>>) -> SettingsFault {
         SettingsFault {
@@ -244,6 +253,7 @@ fn of_one(file: SourceFile, revision: &Revision) -> Result<RepositorySettings, F
             let before = &file.bytes[..span.start.min(file.bytes.len())];
             format!(":{}", before.split(|byte| *byte == b'\n').count())
         };
+        let hint = fault.hint();
         Failure::new(format!(
             "{}{} in commit {revision:.12}: {}",
             printable(&file.name),
@@ -251,7 +261,7 @@ fn of_one(file: SourceFile, revision: &Revision) -> Result<RepositorySettings, F
             fault.message
         ))
         .with_code(SettingsFault::CODE)
-        .with_hint(SettingsFault::HINT)
+        .with_hint(hint)
     })
 }
 

@@ -76,7 +76,7 @@ impl Mirror {
         if !withheld.is_empty() {
             tracing::debug!(
                 "these variables are not passed to git, because they could change what it reads \
-                 or reveal secrets: {}; to pass one, list it in environment of [git]",
+                 or reveal secrets: {}; to pass one, add it to `git.environment`",
                 escape(&Vec::from_iter(withheld).join(" "))
             );
         }

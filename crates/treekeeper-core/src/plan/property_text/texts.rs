@@ -39,10 +39,19 @@ impl PropertyView<'_> {
         lines.push(PropertyLine::Changed(format!("{label}: {only}{words}")));
         let last = found.lines.iter().map(|line| line.number).max();
         let width = last.map_or(0, |number| number.to_string().len());
-        lines.extend(found.lines.iter().map(|line| {
+        let mut context = None;
+        for line in &found.lines {
+            // Hunks meet in their context lines.
+            let previous = std::mem::replace(&mut context, (line.sign == Sign::Same).then_some(line.number));
+            if previous
+                .zip(context)
+                .is_some_and(|(previous, next)| next > previous + 1)
+            {
+                lines.push(PropertyLine::OfText(Sign::Same, "...".to_owned()));
+            }
             let text = format!("{:>width$}  {}", line.number, self.line(line));
-            PropertyLine::OfText(line.sign, text.trim_end().to_owned())
-        }));
+            lines.push(PropertyLine::OfText(line.sign, text.trim_end().to_owned()));
+        }
     }
 
     /// Returns how the lines of two texts differ; changed blanks are only counted where they would hide other changes.
@@ -105,10 +114,12 @@ fn line_ends(old: &MaskedText, new: &MaskedText, words: &mut Vec<String>) {
 fn changed(lines: &[DiffLine], all: usize) -> String {
     let count = |sign| lines.iter().filter(|line| line.sign == sign).count();
     let (removed, added) = (count(Sign::Removed), count(Sign::Added));
-    match removed == added {
-        true if all == 1 => "1 line changed".to_owned(),
-        true => format!("{removed} of {all} lines changed"),
-        false => format!("{removed} of {all} lines removed, {added} added"),
+    match (removed, added) {
+        (1, 1) if all == 1 => "1 line changed".to_owned(),
+        _ if removed == added => format!("{removed} of {all} lines changed"),
+        (0, _) => format!("{} added", counted(added, "")),
+        (_, 0) => format!("{} removed", counted(removed, "")),
+        _ => format!("{} removed, {added} added", counted(removed, "")),
     }
 }
 

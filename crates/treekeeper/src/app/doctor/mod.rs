@@ -103,7 +103,7 @@ pub fn repository(
         Ok((revision, took, (files, mounts), _)) => Finding::ok(
             "repository",
             format!(
-                "fetched {revision:.12} in {}, {}{} can be read from the mirror",
+                "fetched {revision:.12} in {}; it has {}{}",
                 verdict::time(took),
                 counted(files, "tree file"),
                 match mounts {

@@ -77,7 +77,7 @@ fn check(global: &Global) -> Result<Exit, Problem> {
             true => "nothing is set, so every key has its default".to_owned(),
             false => printable(&read.join(", ")).into_owned(),
         };
-        say::say(&format!("The configuration is ok: {from}."));
+        say::say(&format!("The configuration is valid (sources: {from})."));
     }
     Ok(if is_ok { Exit::Done } else { Exit::Error })
 }

@@ -20,7 +20,7 @@ use crate::cli::{ending, say};
 
 /// Show drift: how the live tree differs from git
 ///
-/// The output is the plan that would repair it: + is missing, ~ was changed, - is extra.
+/// The output is the plan that would repair it: + is missing from ZooKeeper, ~ was changed, - is not in git.
 #[derive(Debug, Args)]
 pub struct DiffArgs {
     /// Compare only this subtree

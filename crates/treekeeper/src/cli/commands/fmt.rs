@@ -20,7 +20,7 @@ const EXAMPLES: &str = "Examples:
   treekeeper fmt --check trees         for CI: show the differences and exit with 2
   treekeeper fmt - < a.zk              for editors: format standard input to standard output
 
-A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are rejected, as they
+A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are rejected, as they \
 are in a commit.";
 
 /// How many lines of a file `--check` shows before it only counts them.

@@ -22,7 +22,7 @@ use crate::cli::{reply, say};
 use crate::git::top_of_clone;
 
 const EXAMPLES: &str = "\
-It reads the tree, skips runtime state and secrets, writes the rest as files, and stages them in git. It never writes to
+It reads the tree, skips runtime state and secrets, writes the rest as files, and stages them in git. It never writes to \
 ZooKeeper and never overwrites a file. Syncing the result changes no znode.
 
 Example:
@@ -81,6 +81,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     }))?;
     if !options.yes && stdin().is_terminal() && std::io::stderr().is_terminal() {
         found.roots = chosen(found.roots, &mut found.skipped)?;
+    } else if !options.yes && !global.quiet && !global.json {
+        say::say("Not running in a terminal; using the defaults, as with --yes.");
     }
     if found.roots.iter().all(|root| root.files.is_empty()) {
         found.roots.push(init::example(&found.tops));
@@ -109,7 +111,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
             .flat_map(|root| &root.create_only)
             .map(|glob| Skipped {
                 path: glob.clone(),
-                reason: "only created: edits in git are not synced".to_owned(),
+                reason: "created if missing, never updated".to_owned(),
             }),
     );
     let report = InitReply {
@@ -252,9 +254,9 @@ impl InitReply {
         let alone = |text: &String| (text.clone(), String::new());
         let lists: [(&str, Vec<_>); 4] = [
             ("Managed:", self.roots.iter().map(root).collect()),
-            ("Left alone:", self.skipped.iter().map(skipped).collect()),
+            ("Not managed:", self.skipped.iter().map(skipped).collect()),
             (
-                "Left out because they contain secrets (see [ownership] in treekeeper.toml):",
+                "Excluded because they contain secrets (see [ownership] in treekeeper.toml):",
                 self.secrets.iter().map(alone).collect(),
             ),
             (

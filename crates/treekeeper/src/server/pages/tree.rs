@@ -214,9 +214,9 @@ fn marks(
 ) -> Vec<&'static str> {
     let marks = [
         (is_managed && share < Some(Share::CreateOnly), "managed"),
-        (share == Some(Share::Ignore), "application: ignored"),
-        (share == Some(Share::CreateOnly), "application: create only"),
-        (share == Some(Share::MountIgnore), "application: never deleted"),
+        (share == Some(Share::Ignore), "ignored"),
+        (share == Some(Share::CreateOnly), "create only"),
+        (share == Some(Share::MountIgnore), "never deleted"),
         (!is_managed, "not managed"),
         (is_ephemeral, "ephemeral"),
         (is_protected, "protected"),

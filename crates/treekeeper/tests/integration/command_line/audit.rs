@@ -61,7 +61,7 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
         .treekeeper
         .stdout(&["audit", entries[3]["id"].as_str().expect("an id")]);
     assert!(
-        rollback.contains("rollback to 1: Rolled back to ") && rollback.contains("~ /a"),
+        rollback.contains("rollback 1: Rolled back to ") && rollback.contains("~ /a"),
         "{rollback}"
     );
 }

@@ -89,7 +89,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /configs            solr/configs (files, 4 znodes)
       /dubbo/config       dubbo/config (files, 3 znodes)
 
-    Left alone:
+    Not managed:
       /clickhouse/tables             ClickHouse's runtime state
       /clickhouse/task_queue         ClickHouse's runtime state
       /collections                   Solr's runtime state
@@ -103,10 +103,10 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /configs/*/_*.json             written by Solr's APIs
       /configs/shop/.gitignore       a file with this name has a special meaning to git
       /dubbo/config/mapping          written by Dubbo's providers
-      /configs/*/managed-schema      only created: edits in git are not synced
-      /configs/*/managed-schema.xml  only created: edits in git are not synced
+      /configs/*/managed-schema      created if missing, never updated
+      /configs/*/managed-schema.xml  created if missing, never updated
 
-    Left out because they contain secrets (see [ownership] in treekeeper.toml):
+    Excluded because they contain secrets (see [ownership] in treekeeper.toml):
       /config/shop,prod/db/password
       /configs/shop/db.properties
       /security.json
@@ -224,16 +224,16 @@ fn chroots_and_files_that_exist_are_respected() {
       /notes         znodes/notes-2 (files, 1 znode)
       /solr/configs  solr/configs (files, 3 znodes)
 
-    Left alone:
+    Not managed:
       /kafka                              Kafka's runtime state
       /solr/live_nodes                    Solr's runtime state
       /solr/configs/*/configoverlay.json  written by Solr's APIs
       /solr/configs/*/params.json         written by Solr's APIs
       /solr/configs/*/_*.json             written by Solr's APIs
-      /solr/configs/*/managed-schema      only created: edits in git are not synced
-      /solr/configs/*/managed-schema.xml  only created: edits in git are not synced
+      /solr/configs/*/managed-schema      created if missing, never updated
+      /solr/configs/*/managed-schema.xml  created if missing, never updated
 
-    Left out because they contain secrets (see [ownership] in treekeeper.toml):
+    Excluded because they contain secrets (see [ownership] in treekeeper.toml):
       /app/s*
       /config/shop/hosts[0]
     ");

@@ -326,11 +326,11 @@ fn what_can_not_be_served_is_refused_before_it_starts() {
     error[TK1110]: wrong:1: this is a token; the file must contain only its SHA-256 hash
     hint: `treekeeper token new NAME --role viewer` prints a token and its line
     ");
-    assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is ok.");
+    assert_snapshot!(refused(&[&reachable("tokens")[..], &["--allow-plaintext", "--check"]].concat(), 0), @"The configuration is valid.");
     assert_snapshot!(refused(&["--listen", "somewhere"], 64), @r#"
     error: cannot listen on "somewhere": expected an address with a port
     hint: use an address such as 127.0.0.1:7070 or [::1]:0
     "#);
     assert_snapshot!(refused(&["--poll", "0s"], 1), @"error[TK1110]: serve.poll and serve.rescan must be at least 1s");
-    assert_snapshot!(refused(&["--check"], 0), @"The configuration is ok.");
+    assert_snapshot!(refused(&["--check"], 0), @"The configuration is valid.");
 }

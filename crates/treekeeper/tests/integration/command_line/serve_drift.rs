@@ -105,11 +105,7 @@ fn a_daemon_neither_reads_nor_heals_what_applications_own() {
     }
     wait("the heal", || desk.session.children("/app/a") == ["state"]);
     assert!(desk.session.exists("/app/a/state/below"));
-    assert!(
-        get(&address, "/tree?path=/app/a")
-            .1
-            .contains("application: ignored")
-    );
+    assert!(get(&address, "/tree?path=/app/a").1.contains("ignored"));
     assert!(
         get(&address, "/tree?path=/app/a/state&tab=files")
             .1

@@ -102,3 +102,25 @@ fn validate_checks_the_whole_clone_from_a_subdirectory() {
     let said = scene.treekeeper.run_in(&files, &["validate"]).expect(1).stderr;
     assert!(said.contains("../a.zk:2"), "{said}");
 }
+
+#[test]
+fn a_file_that_is_ignored_by_ownership_gets_a_warning() {
+    let settings = format!("{MOUNT}[ownership]\nignore = ['/files/*.xml', '/files/absent']\n");
+    let scene = Scene::synced(&[
+        ("treekeeper.toml", &settings),
+        ("files/a.xml", "<a/>"),
+        ("files/b", "1"),
+    ]);
+    for command in [&["validate"][..], &["plan", "--worktree"]] {
+        let said = scene
+            .treekeeper
+            .run_in(&scene.repository.path(), command)
+            .expect(0)
+            .stderr;
+        assert_eq!(said.matches("TK0582").count(), 1, "{said}");
+        assert!(
+            said.contains("/files/a.xml is defined in the files but never synced"),
+            "{said}"
+        );
+    }
+}

@@ -39,7 +39,7 @@ pub enum SaslError {
     /// Another attempt would fail too, so the session ends.
     #[error("the SASL login failed: {0}")]
     Failed(String),
-    /// Another attempt may succeed, so the session reconnects.
+    /// Another attempt may succeed, so the session reconnects, for as long as its timeout.
     #[error("the SASL login is not possible now: {0}")]
     Unavailable(String),
 }

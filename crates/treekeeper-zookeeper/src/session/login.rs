@@ -27,7 +27,12 @@ impl<T> Session<T> {
             Ok(Step::Respond(token)) => (token, false),
             Ok(Step::Finish(token)) => (token, true),
             Ok(Step::Done) => return self.authenticate(now),
-            Err(SaslError::Unavailable(_)) => return self.disconnected(),
+            // Each handshake keeps the session alive, and with it locks that it cannot use, so the attempts are limited.
+            Err(SaslError::Unavailable(_))
+                if now < *self.unavailable_since.get_or_insert(now) + self.timeout =>
+            {
+                return self.disconnected();
+            }
             Err(failed) => return self.refuse(End::Sasl(failed)),
         };
         client::encode_sasl(&mut self.outgoing, XID_SASL, &token);
@@ -94,7 +99,7 @@ impl<T> Session<T> {
             };
             client::encode_request(&mut self.outgoing, XID_SET_WATCHES, &request);
         }
-        self.phase = Phase::Ready;
+        (self.phase, self.unavailable_since) = (Phase::Ready, None);
         self.emit(self.watches.tell_persistent(&WatchEvent::Restored));
         let state = if self.is_read_only {
             State::ReadOnly

@@ -71,6 +71,8 @@ pub struct Session<T> {
     last_xid: i32,
     /// When a server was last heard from; `None` before the first greeting.
     last_heard: Option<Duration>,
+    /// Since when the SASL mechanism has been unable to log in.
+    unavailable_since: Option<Duration>,
     last_sent: Duration,
 
     /// Requests that wait for a connection; `None` is the session's own.
@@ -120,6 +122,7 @@ impl<T> Session<T> {
             is_closing: false,
             last_xid: 0,
             last_heard: None,
+            unavailable_since: None,
             last_sent: Duration::ZERO,
             queued: VecDeque::new(),
             pending: VecDeque::new(),

@@ -123,6 +123,17 @@ fn a_mechanism_that_is_unavailable_costs_only_the_connection() {
 }
 
 #[test]
+fn a_session_that_cannot_log_in_for_its_whole_timeout_is_closed() {
+    let mut session = greeted(&with_sasl(), &GREETING);
+    session.respond(Err(SaslError::Unavailable(String::new())), NOW);
+    let later = NOW + session.timeout();
+    session.greeted(&GREETING, false, later);
+    session.respond(Err(SaslError::Unavailable(String::new())), later);
+    assert!(session.has_ended());
+    assert_eq!(sent(&mut session), [Operation::CloseSession]);
+}
+
+#[test]
 fn silence_brings_a_ping_then_a_reconnect_then_expiry() {
     let mut session = connected();
     let mut next = || {

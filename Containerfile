@@ -6,7 +6,7 @@ RUN cargo install --path crates/treekeeper --locked --root /installed
 
 FROM docker.io/library/debian:bookworm-slim
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends ca-certificates git openssh-client \
+    && apt-get install --yes --no-install-recommends ca-certificates git libgssapi-krb5-2 openssh-client \
     && rm -rf /var/lib/apt/lists/* \
     # ssh refuses to run as a user that has no name.
     && useradd --key UID_MAX=65532 --key GID_MAX=65532 --uid 65532 --user-group --create-home --home-dir /var/lib/treekeeper treekeeper

@@ -4,16 +4,17 @@
 //! maps `sasl` and `x509` identities) counts as allowed: the server has the last word.
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::model::ZnodePath;
+use treekeeper_core::model::{ZnodePath, acl};
 use treekeeper_core::operation::{Denial, Right};
 use treekeeper_core::plan::{self, BatchLimits, Change, Plan};
 use treekeeper_zookeeper::{Acl, Permissions};
 
+use super::acl::saved_acl;
 use super::commit::accepts;
 use super::{Session, ZkError};
 
@@ -185,6 +186,22 @@ pub async fn reach(session: &Session, nodes: &[ZnodePath]) -> Result<Reach, ZkEr
     Ok(reach)
 }
 
+/// Returns the ACLs of znodes, except those that are absent or that we may not read.
+///
+/// # Errors
+/// A lost session or the request deadline.
+pub async fn read_acls(
+    session: &Session,
+    paths: &[ZnodePath],
+) -> Result<BTreeMap<ZnodePath, acl::Acl>, ZkError> {
+    let answers = stream::iter(paths.iter().map(|path| acl_of(session, path))).buffered(IN_FLIGHT_MAX);
+    let readable = answers.try_filter_map(async |(path, found)| match found {
+        Found::Acls(acls) => Ok(Some((path.clone(), saved_acl(&acls)))),
+        Found::Absent | Found::Hidden => Ok(None),
+    });
+    readable.try_collect().await
+}
+
 enum Found {
     Absent,
     Hidden,
@@ -203,7 +220,7 @@ async fn acl_of<'a>(session: &Session, path: &'a ZnodePath) -> Result<(&'a Znode
 }
 
 /// Returns the identities of this session, `None` if the server cannot report them (before 3.7).
-async fn identities(session: &Session) -> Option<Vec<(String, String)>> {
+pub async fn identities(session: &Session) -> Option<Vec<(String, String)>> {
     let identities = session.client.who_am_i().await.ok()?.into_iter();
     Some(
         identities

@@ -49,8 +49,8 @@ impl NewAcl {
     }
 
     /// Returns whether treekeeper may write what it creates: whether an entry of a list says so for all, or for the
-    /// session's identity, whose user name is `user` if it has one.
-    pub fn includes_us(&self, is_authenticated: bool, user: Option<&str>) -> bool {
+    /// session's identity, whose user name `is_us` recognizes.
+    pub fn includes_us(&self, is_authenticated: bool, is_us: impl Fn(&str) -> bool) -> bool {
         let NewAcl::Given(acls) = self else {
             return true;
         };
@@ -59,7 +59,7 @@ impl NewAcl {
             let is_ours = match acl.identity.scheme.as_str() {
                 "world" => true,
                 "auth" => is_authenticated,
-                "digest" | "sasl" => acl.identity.id.split(':').next() == user,
+                "digest" | "sasl" => acl.identity.id.split(':').next().is_some_and(&is_us),
                 // Who knows which address the servers see.
                 _ => false,
             };

@@ -22,6 +22,14 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
     let reason = match Client::connect(client_options).await {
         Ok(client) => return Ok(client),
         Err(ConnectError::Ended(End::Expired)) => return Err(ZkError::SessionLost("opening it".to_owned())),
+        Err(ConnectError::Ended(End::AuthFailed))
+            if let Some(Credentials::Kerberos(kerberos)) = &options.credentials =>
+        {
+            let kerberos = kerberos.clone();
+            let rejected = tokio::task::spawn_blocking(move || kerberos.rejected()).await;
+            return Err(rejected.map_or(ZkError::AuthFailed, ZkError::Sasl));
+        }
+        Err(ConnectError::Dial(DialError::Sasl(error))) => return Err(ZkError::Sasl(error)),
         Err(ConnectError::Ended(end)) => return Err(ZkError::of_end(&end, "opening it".to_owned())),
         Err(ConnectError::Dial(DialError::NoSubjectAltName { host })) => {
             return Err(ZkError::NoSubjectAltName { host });
@@ -44,7 +52,11 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
 
 fn client_options(options: &SessionOptions, resume: Option<SessionKey>) -> Result<Options, ZkError> {
     let (servers, chroot) = split(&options.connect)?;
-    if options.credentials.is_some() && options.tls.is_none() && !options.allow_plaintext {
+    let has_password = matches!(
+        options.credentials,
+        Some(Credentials::Digest(_) | Credentials::Sasl(..))
+    );
+    if has_password && options.tls.is_none() && !options.allow_plaintext {
         refuse_plaintext(&servers)?;
     }
     let tls = options.tls.as_ref().map(|files| {
@@ -58,6 +70,7 @@ fn client_options(options: &SessionOptions, resume: Option<SessionKey>) -> Resul
     let (digest, sasl): (_, Option<Arc<dyn Mechanism>>) = match options.credentials.clone() {
         Some(Credentials::Digest(pair)) => (Some(pair), None),
         Some(Credentials::Sasl(user, password)) => (None, Some(Arc::new(DigestMd5 { user, password }))),
+        Some(Credentials::Kerberos(kerberos)) => (None, Some(Arc::new(kerberos))),
         None => (None, None),
     };
     Ok(Options {

@@ -149,7 +149,9 @@ impl ZkError {
         match self {
             ZkError::Ambiguous(_) => Code::OUTCOME_UNKNOWN,
             ZkError::SessionLost(_) => Code::SESSION_LOST,
-            ZkError::Unreachable { .. } | ZkError::NoSubjectAltName { .. } => Code::UNREACHABLE,
+            ZkError::Unreachable { .. }
+            | ZkError::NoSubjectAltName { .. }
+            | ZkError::Sasl(SaslError::Unavailable(_)) => Code::UNREACHABLE,
             ZkError::NoQuorum(_) => Code::NO_QUORUM,
             ZkError::TooOld(_) | ZkError::NoPersistentWatches => Code::TOO_OLD,
             ZkError::LocalSessions | ZkError::WatchManager => Code::SERVER_SETUP,
@@ -187,6 +189,9 @@ impl ZkError {
             ZkError::TooOld(_) => {
                 "use ZooKeeper 3.4 or newer; `treekeeper doctor` lists the features that a \
                  server lacks"
+            }
+            ZkError::Sasl(SaslError::Unavailable(_)) => {
+                "check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry automatically"
             }
             ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials in [auth]",
             ZkError::AuthRequired => {

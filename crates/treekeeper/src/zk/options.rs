@@ -7,6 +7,7 @@ use smart_default::SmartDefault;
 use treekeeper_core::model::cluster::HostsPath;
 
 use super::acl::NewAcl;
+use super::kerberos::Kerberos;
 
 /// PEM files for TLS, already read.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub enum Credentials {
     Digest(String),
     /// SASL DIGEST-MD5: user and password.
     Sasl(String, String),
+    /// SASL GSSAPI.
+    Kerberos(Kerberos),
 }
 
 /// How to open a session.
@@ -67,12 +70,14 @@ impl SessionOptions {
 
     /// Returns whether a configured ACL of new znodes leaves them to us too.
     pub fn may_write_what_it_creates(&self) -> bool {
-        let user = match &self.credentials {
-            Some(Credentials::Digest(both)) => both.split(':').next(),
-            Some(Credentials::Sasl(user, _)) => Some(user.as_str()),
-            None => None,
+        let is_us = |user: &str| match &self.credentials {
+            Some(Credentials::Digest(both)) => both.split(':').next() == Some(user),
+            Some(Credentials::Sasl(ours, _)) => ours == user,
+            // Servers may drop the host and the realm of a principal, or map it to another name.
+            Some(Credentials::Kerberos(_)) => true,
+            None => false,
         };
-        self.new_acl.includes_us(self.is_authenticated(), user)
+        self.new_acl.includes_us(self.is_authenticated(), is_us)
     }
 
     /// Returns the same for work that only reads: a server without a quorum will do.

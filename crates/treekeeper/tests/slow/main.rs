@@ -4,8 +4,13 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+#[allow(dead_code, reason = "the gate uses the rest")]
+#[path = "../integration/browser/driver.rs"]
+mod driver;
+
 mod gitea;
 mod helm;
+mod kerberos;
 mod linear;
 mod nginx;
 mod parts;

@@ -66,9 +66,14 @@ pub fn nginx(directory: &Path, port: u16, http: &str) -> Part {
     )
 }
 
-/// Starts a daemon that does not poll, and returns it with its address.
+/// Starts a daemon that polls only if the arguments say so, and returns it with its address.
 pub fn serve(treekeeper: &Treekeeper, arguments: &[&str]) -> (Foreground, String) {
-    let all = [&["serve", "--listen", "127.0.0.1:0", "--poll", "1h"], arguments].concat();
+    let poll: &[&str] = if arguments.contains(&"--poll") {
+        &[]
+    } else {
+        &["--poll", "1h"]
+    };
+    let all = [&["serve", "--listen", "127.0.0.1:0"], poll, arguments].concat();
     let mut daemon = Foreground::start_with_messages(treekeeper, &all);
     let line = daemon.line_with("treekeeper serves http://");
     let address = line.split('/').nth(2).expect("an address").to_owned();

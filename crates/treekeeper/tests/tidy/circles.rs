@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::scan::{Source, UsePath, paths_after, production_sources, report};
 
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "treekeeper-core",
     "treekeeper",
     "memkeeper",
+    "treekeeper-gssapi",
     "treekeeper-wire",
     "treekeeper-zookeeper",
     "treekeeper-sim",

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::layer::{self, Rules};
 use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::cluster::{LockStyle, STATE_PATH};
+use treekeeper_core::model::cluster::{LockStyle, OWN_PATH, STATE_PATH};
+use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::operation::{Depth, KnownCommits, Timestamp};
 use treekeeper_core::report::counted;
@@ -156,6 +157,9 @@ async fn look(
     session: &Session,
     findings: &mut Vec<Finding>,
 ) -> Result<(), ZkError> {
+    if options.is_authenticated() {
+        findings.push(verdict::identity(zk::identities(session).await));
+    }
     findings.push(verdict::round_trip(zk::round_trip(session).await?));
     findings.push(verdict::features(
         zk::reads_many_at_once(session).await?,
@@ -182,8 +186,14 @@ async fn look(
     nodes.extend([
         ZnodePath::root(),
         cluster.hosts_path.path().clone(),
+        ZnodePath::fixed(OWN_PATH),
         ZnodePath::fixed(STATE_PATH),
     ]);
+    nodes.extend(
+        Queue::of(subject.lock)
+            .iter()
+            .map(|queue| ZnodePath::fixed(queue.directory())),
+    );
     let reach = zk::reach(session, &nodes).await?;
     findings.push(cluster::reach(&reach, &cluster.hosts_path, managed.len()));
     findings.push(cluster::open_acls(&reach, options.credentials.is_some()));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use treekeeper_core::model::printable;
 use treekeeper_core::report::findings::Finding;
 
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
@@ -227,6 +228,23 @@ pub fn time(duration: Duration) -> String {
         milliseconds @ 1..2_000 => format!("{milliseconds} ms"),
         _ => format!("{} s", duration.as_secs()),
     }
+}
+
+/// Reports our identities as the server sees them, which is how ACLs must name them.
+pub fn identity(identities: Option<Vec<(String, String)>>) -> Finding {
+    let Some(identities) = identities else {
+        return Finding::ok("identity", "unknown: servers report it since ZooKeeper 3.7");
+    };
+    let named = identities.iter().filter(|(scheme, _)| scheme != "ip");
+    let named: Vec<String> = named.map(|(scheme, id)| format!("{scheme}:{id}")).collect();
+    if named.is_empty() {
+        return Finding::warning(
+            "identity",
+            "anonymous, although [auth] has credentials",
+            "check the servers' authProvider settings",
+        );
+    }
+    Finding::ok("identity", printable(&named.join(", ")).into_owned())
 }
 
 #[cfg(test)]

@@ -37,6 +37,33 @@ pub struct AuthKeys {
     #[default(AclKey::Word(AclWord::Inherit))]
     pub acl: AclKey,
     pub tls: Option<TlsKeys>,
+    pub kerberos: Option<KerberosKeys>,
+}
+
+/// Kerberos (SASL GSSAPI); an empty section uses the ticket cache.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct KerberosKeys {
+    /// The principal to authenticate as.
+    ///
+    /// Not set: the first principal in the keytab or the ticket cache.
+    #[schemars(example = &"treekeeper/ops-1@EXAMPLE.COM")]
+    pub principal: Option<String>,
+    /// The keytab from which tickets are obtained and renewed.
+    ///
+    /// Not set: the ticket cache of `kinit`.
+    #[schemars(example = &"/etc/treekeeper/keytab")]
+    pub keytab: Option<PathBuf>,
+    /// The service name of the servers, whose principals are SERVICE/HOST.
+    ///
+    /// Not set: zookeeper.
+    #[schemars(example = &"zookeeper")]
+    pub service: Option<String>,
+    /// The servers' principal, instead of `service`; _HOST stands for the host name in the connection string.
+    ///
+    /// Not set: derived from `service`.
+    #[schemars(example = &"zookeeper/_HOST@EXAMPLE.COM")]
+    pub server_principal: Option<String>,
 }
 
 /// TLS to ZooKeeper, with PEM files; an empty section uses the system's certificate authorities.

@@ -1,0 +1,125 @@
+//! SASL GSSAPI (RFC 4752) through the system's Kerberos library.
+
+use std::path::PathBuf;
+
+use treekeeper_core::model::printable;
+use treekeeper_gssapi::{Client, Error, Target, discard_tickets};
+use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, Step};
+
+/// Our Kerberos identity, and that of the servers.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Kerberos {
+    /// `None` for the first principal of the keytab or the ticket cache.
+    pub principal: Option<String>,
+    /// `None` for the ticket cache.
+    pub keytab: Option<PathBuf>,
+    /// The first component of the servers' principals.
+    pub service: String,
+    /// Replaces `service`; `_HOST` in it stands for the server's host name.
+    pub server_principal: Option<String>,
+}
+
+/// The only security layer that ZooKeeper implements: none.
+const NO_LAYER: u8 = 1;
+
+impl Kerberos {
+    /// Returns the error for a server that rejects our ticket. It may block on the KDC.
+    pub(super) fn rejected(&self) -> SaslError {
+        SaslError::Failed(self.about(
+            "ZooKeeper rejected the ticket; check that the server uses Kerberos, and that its keytab has the \
+             current key of its principal",
+        ))
+    }
+
+    fn client(&self) -> Result<Client, Error> {
+        Client::new(self.principal.as_deref(), self.keytab.as_deref())
+    }
+
+    fn about(&self, cause: &str) -> String {
+        let principal = self.principal.clone().or_else(|| self.client().ok()?.principal());
+        let principal = principal.unwrap_or_else(|| match &self.keytab {
+            Some(file) => format!("the first principal in {}", file.display()),
+            None => "the user of the ticket cache".to_owned(),
+        });
+        printable(&format!("Kerberos, as {principal}: {cause}")).into_owned()
+    }
+
+    fn error(&self, error: &Error) -> SaslError {
+        let cause = match (error, &self.keytab) {
+            (Error::Unreachable(text), _) => return SaslError::Unavailable(self.about(text)),
+            (Error::NoLibrary, _) => format!("{error}; install libgssapi-krb5-2 or krb5-libs"),
+            (Error::UnknownTarget(text), _) => format!(
+                "{text}; use the servers' host names in the connection string, or set `service` or \
+                 `server_principal`"
+            ),
+            // The library blames the ticket cache, which only holds what the keytab yields.
+            (Error::NoCredentials(_), Some(file)) => {
+                format!(
+                    "the keytab has no valid key for it; `klist -k {}` lists the keys",
+                    file.display()
+                )
+            }
+            (Error::NoCredentials(text), None) => format!("{text}; run `kinit`, or set `keytab`"),
+            (Error::Other(text), Some(file)) => format!("{text} (with the keytab {})", file.display()),
+            (Error::Other(text), None) => text.clone(),
+        };
+        SaslError::Failed(self.about(&cause))
+    }
+}
+
+impl Mechanism for Kerberos {
+    fn begin(&self, host: &str) -> Box<dyn Login> {
+        let target = match &self.server_principal {
+            Some(principal) => Target::Principal(principal.replace("_HOST", &host.to_lowercase())),
+            None => Target::Service(format!("{}@{host}", self.service)),
+        };
+        Box::new(Exchange {
+            kerberos: self.clone(),
+            target,
+            client: None,
+            is_established: false,
+        })
+    }
+}
+
+struct Exchange {
+    kerberos: Kerberos,
+    target: Target,
+    /// Acquired anew for every connection, because a handle expires with its ticket.
+    client: Option<Client>,
+    is_established: bool,
+}
+
+impl Exchange {
+    fn answer(&mut self, challenge: &[u8]) -> Result<Step, Error> {
+        let client = match &mut self.client {
+            Some(client) => client,
+            none => none.insert(self.kerberos.client()?),
+        };
+        if !self.is_established {
+            let (token, is_established) = client.step(&self.target, challenge)?;
+            self.is_established = is_established;
+            return Ok(Step::Respond(token));
+        }
+        match client.verify(challenge)?[..] {
+            [layers, _, _, _] if layers & NO_LAYER != 0 => {
+                Ok(Step::Finish(client.sign(&[NO_LAYER, 0, 0, 0])?))
+            }
+            _ => Err(Error::Other(
+                "the server requires a SASL security layer".to_owned(),
+            )),
+        }
+    }
+}
+
+impl Login for Exchange {
+    fn step(&mut self, challenge: &[u8]) -> Result<Step, SaslError> {
+        let mut step = self.answer(challenge);
+        if let (Err(Error::NoCredentials(_)), Some(keytab), []) = (&step, &self.kerberos.keytab, challenge) {
+            discard_tickets(self.kerberos.principal.as_deref(), keytab);
+            self.client = None;
+            step = self.answer(challenge);
+        }
+        step.map_err(|error| self.kerberos.error(&error))
+    }
+}

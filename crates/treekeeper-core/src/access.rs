@@ -2,6 +2,8 @@
 //!
 //! A token is never kept, only its hash, by which it can be recognised and not be found.
 
+pub mod claims;
+
 use std::fmt;
 
 use schemars::JsonSchema;
@@ -224,6 +226,14 @@ impl Tokens {
             tokens.known.push((hash, holder));
         }
         Ok(tokens)
+    }
+
+    /// Returns the same tokens for a daemon that admits nobody without a sign-in.
+    pub fn required(self) -> Tokens {
+        Tokens {
+            are_required: true,
+            ..self
+        }
     }
 
     /// Returns whether there are none.

@@ -32,6 +32,7 @@ pub struct ServeSettings {
     /// Whether everybody may read the metrics.
     pub has_open_metrics: bool,
     tokens: Option<PathBuf>,
+    has_oidc: bool,
     allow_plaintext: bool,
     /// The files of the certificate and its key.
     tls: Option<(PathBuf, PathBuf)>,
@@ -65,6 +66,7 @@ impl ServeSettings {
             })?,
             has_open_metrics: keys.metrics == MetricsKey::Open,
             tokens: keys.tokens.clone(),
+            has_oidc: keys.oidc.is_some(),
             allow_plaintext: keys.allow_plaintext,
             tls: match (&keys.tls.certificate, &keys.tls.key) {
                 (None, None) => None,
@@ -94,6 +96,7 @@ impl ServeSettings {
     pub fn tokens(&self) -> Result<Tokens, Problem> {
         match &self.tokens {
             Some(file) => tokens::read(file),
+            None if self.has_oidc => Ok(Tokens::default().required()),
             None => Ok(Tokens::default()),
         }
     }

@@ -16,14 +16,15 @@ use treekeeper_core::treefile::ParseLimits;
 
 use super::agent::{self, AgentSettings, HostSettings};
 use super::config::{
-    self, ACL_HINT, AclKey, AclWord, AuthKeys, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
-    TlsKeys,
+    self, ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
 };
+use super::credentials::{credentials, tls_files};
 use super::duration::duration;
 use super::hooks;
 use super::memory::Memory;
 use super::mirror_place::{default_mirror, mirror_in};
 use super::notify::{self, Recipient};
+use super::oidc::OidcSettings;
 use super::policy::{self, SyncPolicy};
 use super::private_file::random_key;
 use super::problem::Problem;
@@ -31,7 +32,7 @@ use super::repository::Repository;
 use super::serve::{self, ServeSettings};
 use super::syncer::Syncer;
 use crate::git::{GitOptions, ProcessLimits, ReadLimits};
-use crate::zk::{Credentials, NewAcl, SessionOptions, TlsFiles};
+use crate::zk::{NewAcl, SessionOptions};
 
 /// All settings, read and merged.
 #[derive(Clone, Debug)]
@@ -238,6 +239,19 @@ impl Settings {
         ServeSettings::of(&self.config.serve)
     }
 
+    /// Returns the settings of single sign-on, if it is configured.
+    ///
+    /// # Errors
+    /// Keys or secrets that cannot be used.
+    pub fn oidc(&self) -> Result<Option<OidcSettings>, Problem> {
+        self.config
+            .serve
+            .oidc
+            .as_ref()
+            .map(OidcSettings::read)
+            .transpose()
+    }
+
     /// Returns the files with tokens, secrets and certificates.
     pub fn credential_files(&self) -> Vec<PathBuf> {
         self.config.credential_files()
@@ -382,68 +396,4 @@ fn new_acl(key: &AclKey) -> Result<NewAcl, Problem> {
             Problem::configuration(format!("acl in [auth] has {}", printable(&wrong))).with_hint(ACL_HINT)
         })?,
     })
-}
-
-/// Reads the credentials.
-fn credentials(keys: &AuthKeys) -> Result<Option<Credentials>, Problem> {
-    Ok(match (&keys.digest, &keys.sasl) {
-        (Some(_), Some(_)) => {
-            return Err(Problem::configuration(
-                "[auth] sets both digest and sasl: use only one",
-            ));
-        }
-        (Some(place), None) => Some(Credentials::Digest(pair(
-            "digest",
-            &place.read("digest of [auth]")?,
-        )?)),
-        (None, Some(place)) => {
-            let pair = pair("sasl", &place.read("sasl of [auth]")?)?;
-            let (user, password) = pair.split_once(':').unwrap_or((&pair, ""));
-            Some(Credentials::Sasl(user.to_owned(), password.to_owned()))
-        }
-        (None, None) => None,
-    })
-}
-
-/// Reads the PEM files of TLS.
-fn tls_files(keys: &TlsKeys) -> Result<TlsFiles, Problem> {
-    let identity = match (&keys.certificate, &keys.key) {
-        (Some(certificate), Some(key)) => Some((config::read_text(certificate)?, config::read_text(key)?)),
-        (None, None) => None,
-        _ => {
-            return Err(Problem::configuration(
-                "[auth.tls] needs both certificate and key, or neither",
-            ));
-        }
-    };
-    let authorities = match &keys.ca {
-        Some(file) => config::read_text(file)?,
-        None => system_authorities()?,
-    };
-    Ok(TlsFiles {
-        authorities,
-        identity,
-    })
-}
-
-/// Returns the certificates of the authorities that the system trusts.
-fn system_authorities() -> Result<String, Problem> {
-    let lacking = || {
-        Problem::configuration("[auth.tls] has no `ca`, and the system has no certificate authorities")
-            .with_hint(
-                "set the CA that signed the servers' certificates: ca = \
-                 \"/etc/ssl/zookeeper-ca.pem\"",
-            )
-    };
-    config::read_text(&openssl_probe::probe().cert_file.ok_or_else(lacking)?)
-}
-
-/// Checks that a secret is `user:password`.
-fn pair(key: &str, text: &str) -> Result<String, Problem> {
-    match text.split_once(':') {
-        Some((user, _)) if !user.is_empty() => Ok(text.to_owned()),
-        _ => Err(Problem::configuration(format!(
-            "the secret of [auth] {key} is not of the form user:password"
-        ))),
-    }
 }

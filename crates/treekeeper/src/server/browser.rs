@@ -10,6 +10,7 @@ use treekeeper_core::model::hex;
 /// Begins the names of login cookies. A browser takes one of this name from this very host only, and over TLS, or from this
 /// machine.
 const COOKIE_NAME: &str = "__Host-treekeeper";
+const PENDING_NAME: &str = "__Host-pending-treekeeper";
 /// How many of them are tried.
 const COOKIES_MAX: usize = 32;
 
@@ -52,13 +53,28 @@ pub(super) fn is_from_here(headers: &HeaderMap, host: &str) -> bool {
 
 /// Returns the values of the login cookies. Browsers also send those of other daemons on the same host.
 pub(super) fn sessions(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    cookies(headers, COOKIE_NAME)
+}
+
+/// Returns the values of the cookies of sign-ins that wait for their provider.
+pub(super) fn pending(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    cookies(headers, PENDING_NAME)
+}
+
+/// Returns the header that sets the cookie of a pending sign-in, which the provider's redirect must bring back. Its
+/// name has one of 16 endings, so that tabs rarely share it and abandoned sign-ins cannot pile up.
+pub(super) fn pending_cookie(state: &str, value: &str, seconds: u64) -> String {
+    format!("{PENDING_NAME}-{state:.1}={value}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Lax")
+}
+
+fn cookies<'a>(headers: &'a HeaderMap, prefix: &'static str) -> impl Iterator<Item = &'a str> {
     let lines = headers.get_all(COOKIE).iter();
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    let ours = pairs.filter_map(|pair| {
+    let ours = pairs.filter_map(move |pair| {
         std::str::from_utf8(pair)
             .ok()?
             .trim()
-            .strip_prefix(COOKIE_NAME)?
+            .strip_prefix(prefix)?
             .split_once('=')
     });
     ours.map(|(_, value)| value).take(COOKIES_MAX)

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -19,6 +20,7 @@ use treekeeper_core::report::Command;
 use treekeeper_core::report::remedies::sentence;
 
 use super::hook::{self, Refusal};
+use super::oidc::Rejection;
 use super::sessions::{self, Login};
 use super::{Site, answer, browser};
 
@@ -28,6 +30,9 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 const BODY_MAX: Duration = Duration::from_secs(5);
 /// How long an answer may take.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// Longer than the requests of a sign-in to its provider may take together.
+const SIGN_ON_MAX: Duration = Duration::from_secs(45);
 
 /// Whom a route answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +45,8 @@ pub(super) enum Admits {
     Signers,
     /// People who have not shown a token yet.
     Strangers,
+    /// The same, on a route that waits for the OpenID Connect provider.
+    SigningOn,
     /// People who may read; others are sent to where they can show a token.
     Readers,
     /// A form: people who may read see it, and whoever may do this sends it.
@@ -63,14 +70,16 @@ pub(super) struct Caller {
 /// Answers a request if whoever sent it may have an answer.
 pub(super) async fn admit(
     State((site, admits)): State<(Arc<Site>, Admits)>,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
     let generation = site.handle.changes().borrow().generation();
-    let caller = match admitted(&site, admits, &request) {
+    let (parts, body) = request.into_parts();
+    let caller = match admitted(&site, admits, &parts).await {
         Ok(holder) => Caller { holder, generation },
         Err(refused) => return *refused,
     };
+    let mut request = Request::from_parts(parts, body);
     // Health is answered however busy a machine is that has many programs.
     let is_limited = !matches!(admits, Admits::Signers | Admits::Everybody);
     if is_limited && !site.requests.allows(peer_of(&site, &request), Instant::now()) {
@@ -82,8 +91,13 @@ pub(super) async fn admit(
         // The route verifies a large body while it arrives.
         return contained(next.run(request), hook::BODY_MAX, away).await;
     }
+    let limit = if admits == Admits::SigningOn {
+        SIGN_ON_MAX
+    } else {
+        ANSWER_MAX
+    };
     let mut response = match with_body(request).await {
-        Ok(request) => contained(next.run(request), ANSWER_MAX, away).await,
+        Ok(request) => contained(next.run(request), limit, away).await,
         Err(refused) => refused,
     };
     if matches!(admits, Admits::Readers | Admits::Form(_) | Admits::May(_)) {
@@ -99,9 +113,9 @@ fn peer_of(site: &Site, request: &Request) -> IpAddr {
 }
 
 /// Returns who sent a request, or its refusal.
-fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Holder>, Box<Response>> {
-    let headers = request.headers();
-    let host = browser::host(request.uri(), headers).unwrap_or_default();
+async fn admitted(site: &Site, admits: Admits, request: &Parts) -> Result<Option<Holder>, Box<Response>> {
+    let headers = &request.headers;
+    let host = browser::host(&request.uri, headers).unwrap_or_default();
     let is_ours = browser::is_ours(host, site.address, &site.reception.borrow().hosts);
     if !matches!(admits, Admits::Everybody | Admits::Metrics) && !is_ours {
         if admits == Admits::Signers {
@@ -114,29 +128,27 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
     let action = match admits {
         Admits::Everybody | Admits::Signers => return Ok(None),
         Admits::Metrics if site.reception.borrow().has_open_metrics => return Ok(None),
-        Admits::Strangers => {
-            return match request.method().is_safe() || browser::is_from_here(headers, host) {
+        Admits::Strangers | Admits::SigningOn => {
+            return match request.method.is_safe() || browser::is_from_here(headers, host) {
                 true => Ok(None),
                 false => Err(elsewhere().into()),
             };
         }
         Admits::Metrics | Admits::Readers => Action::Read,
-        Admits::Form(_) if request.method().is_safe() => Action::Read,
+        Admits::Form(_) if request.method.is_safe() => Action::Read,
         Admits::Form(action) | Admits::May(action) => action,
     };
-    let shown = shown(site, headers);
-    if matches!(shown, Shown::Cookie(_))
-        && !request.method().is_safe()
-        && !browser::is_from_here(headers, host)
+    let shown = shown(site, headers).await;
+    if matches!(shown, Shown::Cookie(_)) && !request.method.is_safe() && !browser::is_from_here(headers, host)
     {
         return Err(elsewhere().into());
     }
-    permitted(site, &shown, action).map_err(|refused| match admits {
+    permitted(site, shown, action).map_err(|refused| match admits {
         Admits::Readers | Admits::Form(_)
-            if request.method().is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
+            if request.method.is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
             let asked = request
-                .uri()
+                .uri
                 .path_and_query()
                 .map(|asked| asked.as_str())
                 .filter(|asked| *asked != "/");
@@ -154,28 +166,39 @@ fn admitted(site: &Site, admits: Admits, request: &Request) -> Result<Option<Hol
 /// What a request shows to say who sent it.
 enum Shown {
     Nothing,
-    Token(TokenHash),
-    Cookie(TokenHash),
+    Token(Result<Holder, Rejection>),
+    Cookie(Holder),
 }
 
-/// A proxy with its own authentication may add an `Authorization` header, which then counts for nothing.
-fn shown(site: &Site, headers: &HeaderMap) -> Shown {
+/// A proxy with its own authentication may add an `Authorization` header, which must not hide a login.
+async fn shown(site: &Site, headers: &HeaderMap) -> Shown {
     let token = headers.get(header::AUTHORIZATION).and_then(bearer);
-    let is_ours = |token: &&str| {
-        token.starts_with(PREFIX)
-            || site
-                .reception
-                .borrow()
-                .tokens
-                .holder(&TokenHash::of(token))
-                .is_some()
-    };
-    if let Some(token) = token.filter(is_ours) {
-        return Shown::Token(TokenHash::of(token));
+    if let Some(token) = token {
+        let holder = site
+            .reception
+            .borrow()
+            .tokens
+            .holder(&TokenHash::of(token))
+            .cloned();
+        if holder.is_some() || token.starts_with(PREFIX) {
+            return Shown::Token(holder.ok_or_else(|| Rejection::Invalid(WRONG.to_owned())));
+        }
     }
-    site.logins(headers)
-        .first()
-        .map_or(Shown::Nothing, |login| Shown::Cookie(login.token))
+    if let Some(login) = site.logins(headers).into_iter().next() {
+        return Shown::Cookie(login.holder);
+    }
+    let Some((token, oidc)) = token.zip(site.oidc()) else {
+        return Shown::Nothing;
+    };
+    // A proxy may add the token for any page that the browser is on.
+    let is_cross_site = headers
+        .get("sec-fetch-site")
+        .is_some_and(|site| site != "same-origin");
+    match oidc.bearer(token).await {
+        Some(Ok(holder)) if is_cross_site => Shown::Cookie(holder),
+        Some(verified) => Shown::Token(verified),
+        None => Shown::Nothing,
+    }
 }
 
 fn bearer(line: &HeaderValue) -> Option<&str> {
@@ -186,18 +209,15 @@ fn bearer(line: &HeaderValue) -> Option<&str> {
 /// Returns who may do something, or the refusal.
 ///
 /// Wrong tokens of programs are not counted: nobody guesses 128 random bits, and all of them may come from one proxy.
-fn permitted(site: &Site, shown: &Shown, action: Action) -> Result<Option<Holder>, Response> {
-    let reception = site.reception.borrow();
-    let tokens = &reception.tokens;
+fn permitted(site: &Site, shown: Shown, action: Action) -> Result<Option<Holder>, Response> {
     let holder = match shown {
         Shown::Nothing => None,
-        Shown::Token(token) | Shown::Cookie(token) => match tokens.holder(token) {
-            Some(holder) => Some(holder),
-            None => return Err(unauthorized(WRONG)),
-        },
+        Shown::Token(Ok(holder)) | Shown::Cookie(holder) => Some(holder),
+        Shown::Token(Err(Rejection::Invalid(reason))) => return Err(unauthorized(&reason)),
+        Shown::Token(Err(other)) => return Err(answer::refusal(status_of(&other), &other.to_string(), None)),
     };
-    match judge(holder, action, tokens) {
-        Ok(()) => Ok(holder.cloned()),
+    match judge(holder.as_ref(), action, &site.reception.borrow().tokens) {
+        Ok(()) => Ok(holder),
         Err(denial @ Denial::Role { .. }) => {
             Err(answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None))
         }
@@ -209,8 +229,10 @@ impl Site {
     /// Returns the valid logins among the cookies of a request.
     pub(super) fn logins(&self, headers: &HeaderMap) -> Vec<Login> {
         let (reception, now) = (self.reception.borrow(), Timestamp::now().as_second());
-        let logins =
-            browser::sessions(headers).filter_map(|cookie| sessions::open(cookie, &reception.tokens, now));
+        let logins = browser::sessions(headers).filter_map(|cookie| {
+            let signed_on = || sessions::open_holder(cookie, reception.oidc.as_deref()?, now);
+            sessions::open(cookie, &reception.tokens, now).or_else(signed_on)
+        });
         logins
             .filter(|login| !self.handle.is_logged_out(&login.id))
             .collect()
@@ -219,6 +241,15 @@ impl Site {
     /// Counts a wrong token, and returns whether the peer may try another one soon.
     pub(super) fn forgives(&self, peer: IpAddr) -> bool {
         self.mistakes.allows(peer, Instant::now())
+    }
+}
+
+/// Returns the HTTP status for a token or a sign-in that is not accepted.
+pub(super) fn status_of(rejection: &Rejection) -> StatusCode {
+    match rejection {
+        Rejection::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        Rejection::Invalid(_) => StatusCode::UNAUTHORIZED,
+        Rejection::NoRole(_) => StatusCode::FORBIDDEN,
     }
 }
 

@@ -23,7 +23,9 @@ use super::{Site, browser, form};
 struct Login {
     frame: Frame,
     /// What is wrong with the token that was shown.
-    wrong: &'static str,
+    wrong: String,
+    /// The link that begins single sign-on, if that is configured.
+    sign_on: Option<String>,
     /// The page that was asked for.
     next: String,
     /// Whether a browser on another machine loses its cookie unless a proxy has TLS.
@@ -83,7 +85,7 @@ pub(super) async fn begin(
 }
 
 /// Returns the page to show after signing in: only ever a path of this site.
-fn next(fields: &[(String, String)]) -> &str {
+pub(super) fn next(fields: &[(String, String)]) -> &str {
     let is_local = |next: &&str| {
         let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
         is_plain && next.starts_with('/') && !next.starts_with("//")
@@ -112,7 +114,7 @@ pub(super) async fn end(
 }
 
 /// Returns what tells this daemon from others that a browser reaches by the same host name.
-fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> String {
+pub(super) fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> String {
     format!(
         "{:?}{} {}",
         headers.get(header::HOST),
@@ -121,13 +123,17 @@ fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> String {
     )
 }
 
-fn page(site: &Site, status: StatusCode, wrong: &'static str, next: &str) -> Response {
+/// Returns the sign-in page with an error.
+pub(super) fn page(site: &Site, status: StatusCode, wrong: &str, next: &str) -> Response {
     let needs_proxy = !site.address.ip().is_loopback() && site.reception.borrow().tls.is_none();
     show(
         status,
         &Login {
             frame: Frame::bare("Sign in"),
-            wrong,
+            wrong: wrong.to_owned(),
+            sign_on: site
+                .oidc()
+                .map(|_| form::address("/login/oidc", &[("next", next)])),
             next: next.to_owned(),
             needs_proxy,
         },

@@ -16,6 +16,7 @@ mod hook;
 mod limits;
 mod login;
 mod metrics;
+mod oidc;
 mod openapi;
 mod operations;
 mod orders;
@@ -24,6 +25,7 @@ mod patient;
 mod prefix;
 mod routes;
 mod sessions;
+mod sign_on;
 mod tls;
 
 use std::net::SocketAddr;
@@ -50,6 +52,7 @@ use metrics::Requests;
 use patient::Patient;
 
 pub use hook::{Followed, HookRules, HookSecrets, Hooks};
+pub use oidc::Oidc;
 #[cfg(test)]
 pub(crate) use operations::answers;
 pub use tls::{Tls, TlsFault};
@@ -73,6 +76,8 @@ pub struct Reception {
     pub cluster: String,
     /// Those who are known.
     pub tokens: Tokens,
+    /// Single sign-on, if it is configured.
+    pub oidc: Option<Arc<Oidc>>,
     /// Names of this server, beside its address.
     pub hosts: Vec<String>,
     /// The path below which a proxy shows it; empty for none.
@@ -116,6 +121,10 @@ impl Site {
             requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
             mistakes: Limiter::new(MISTAKES_MAX, Duration::from_secs(60)),
         }
+    }
+
+    fn oidc(&self) -> Option<Arc<Oidc>> {
+        self.reception.borrow().oidc.clone()
     }
 
     fn reader(&self) -> Arc<Reader> {

@@ -42,6 +42,7 @@ pub(super) async fn below(State(site): State<Arc<Site>>, mut request: Request, n
     }
     let (mut parts, body) = response.into_parts();
     if let Some(location) = parts.headers.get_mut(header::LOCATION)
+        && location.as_bytes().starts_with(b"/")
         && let Ok(moved) = HeaderValue::from_bytes(&[prefix.as_bytes(), location.as_bytes()].concat())
     {
         *location = moved;

@@ -14,7 +14,7 @@ use super::gate::{Admits, admit};
 use super::metrics::{self, Measured};
 use super::pages::orders::ACTS;
 use super::pages::refused::for_people;
-use super::{Site, answer, assets, hook, login, operations, pages, prefix};
+use super::{Site, answer, assets, hook, login, operations, pages, prefix, sign_on};
 
 /// What a page may do: use what this server sends, and nothing else.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -33,6 +33,8 @@ fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
         ("/hooks/git", Admits::Signers, post(hook::receive)),
         ("/assets/{name}", Admits::Strangers, get(assets::asset)),
         ("/login", Admits::Strangers, get(login::ask).post(login::begin)),
+        ("/login/oidc", Admits::SigningOn, get(sign_on::begin)),
+        ("/login/callback", Admits::SigningOn, get(sign_on::callback)),
         ("/logout", Admits::Strangers, post(login::end)),
         ("/", Admits::Readers, get(pages::overview::overview)),
         ("/plan", Admits::Readers, get(pages::plan::plan)),

@@ -1,4 +1,4 @@
-//! A real forge: a push to Gitea goes live by its webhook, and the commit gets its status.
+//! A real forge: a push to Gitea goes live by its webhook, the commit gets its status, and its users sign in.
 
 // A broken case must end the test, in helpers as well.
 #![allow(clippy::unwrap_used)]
@@ -12,7 +12,9 @@ use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::repository::{Repository, text_of};
 use treekeeper_testkit::waiting::wait;
 
+use crate::driver::{Browser, Setup};
 use crate::parts::{Part, nginx, program, serve};
+use crate::support::foreground::Foreground;
 use crate::support::keys::Keys;
 use crate::support::other_client::OtherClient;
 use crate::support::server::Server;
@@ -35,12 +37,18 @@ struct Gitea {
 
 impl Gitea {
     fn start() -> Gitea {
+        Gitea::at(|_, secure| format!("https://127.0.0.1:{secure}/"))
+    }
+
+    /// Starts Gitea with the public URL that `root` makes of the plain and the secure port.
+    fn at(root: fn(u16, u16) -> String) -> Gitea {
         let (home, keys) = (TempDir::new().unwrap(), Keys::make());
         let [port, secure, other] = [(); 3].map(|()| free_ports(1)[0]);
+        let root = root(port, secure);
         // Containers run tests as root, which Gitea must be told to accept.
         let text = format!(
             "I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n\
-             [server]\nHTTP_ADDR = 127.0.0.1\nHTTP_PORT = {port}\nROOT_URL = https://127.0.0.1:{secure}/\n\
+             [server]\nHTTP_ADDR = 127.0.0.1\nHTTP_PORT = {port}\nROOT_URL = {root}\n\
              DISABLE_SSH = true\nOFFLINE_MODE = true\n[database]\nDB_TYPE = sqlite3\n[security]\nINSTALL_LOCK = true\n\
              [webhook]\nALLOWED_HOST_LIST = loopback\n[cron.update_checker]\nENABLED = false\n"
         );
@@ -192,4 +200,60 @@ fn a_renamed_repository_is_followed_and_no_other_host_gets_the_password() {
         !seen.is_empty() && seen.lines().all(|line| line == "credentials: -"),
         "{seen}"
     );
+}
+
+#[test]
+fn a_member_of_a_group_signs_in_with_a_browser_and_the_audit_log_names_her() {
+    // For the browser, `localhost` and the daemon's 127.0.0.1 are different sites.
+    let gitea = Gitea::at(|port, _| format!("http://localhost:{port}/"));
+    let (repository, connect) = (Repository::new(), Server::shared().chroot());
+    repository.commit(&[("app.zk", "/app\n  n = 1\n")]);
+    let discovery = request(&gitea.plain, "GET /.well-known/openid-configuration HTTP/1.0", "")
+        .unwrap()
+        .1;
+    let issuer = &serde_json::from_str::<Value>(&discovery).unwrap()["issuer"];
+    let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let client = json!({"name": "tk", "confidential_client": true, "redirect_uris": [format!("http://{address}/login/callback")]});
+    let client = gitea.api("POST /user/applications/oauth2", &client);
+    let treekeeper = Treekeeper::new(&connect, repository.path());
+    let secret = treekeeper.file("client", client["client_secret"].as_str().unwrap());
+    let session = treekeeper.file("session", SECRET.repeat(2));
+    treekeeper.configure(&format!(
+        "[serve.oidc]\nissuer = {issuer}\nclient_id = {}\nscopes = ['profile', 'email', 'groups']\n\
+         client_secret = {{ file = {secret:?} }}\nsession_secret = {{ file = {session:?} }}\n\
+         [[serve.oidc.rule]]\nclaims = {{ groups = 'ops' }}\nrole = 'operator'\n",
+        client["client_id"]
+    ));
+    let mut daemon = Foreground::start_with_messages(&treekeeper, &["serve", "--listen", &address]);
+    daemon.line_with("Synced to");
+
+    let browser = Browser::start(Setup::default());
+    browser.open(&format!("http://{address}/tree?path=/app"));
+    browser.press("Sign in with single sign-on");
+    wait("Gitea's form", || browser.has("#user_name"));
+    browser.fill("#user_name", "ada");
+    browser.fill("#password", PASSWORD);
+    browser.click("form button.primary");
+    browser.click("#authorize-app");
+    wait("the refusal", || {
+        browser
+            .text()
+            .contains("no rule in [serve.oidc] grants ada@example.com a role")
+    });
+
+    gitea.api("POST /orgs", &json!({"username": "ops"}));
+    browser.press("Sign in with single sign-on");
+    wait("the page that was asked for", || {
+        browser.address().ends_with("/tree?path=/app")
+    });
+    browser.press("Stop");
+    wait("the form", || browser.has("#reason"));
+    browser.fill("#reason", "a drill");
+    browser.click("main form button");
+    wait("the audit entry", || {
+        treekeeper.stdout(&["audit"]).contains("ada@example.com")
+    });
+    browser.open(&format!("http://{address}/"));
+    browser.press("Sign out");
+    wait("the sign-in page", || browser.address().ends_with("/login"));
 }

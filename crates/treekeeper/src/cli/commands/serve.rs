@@ -19,6 +19,7 @@ use treekeeper_core::report::exit::Exit;
 use crate::app::changed_files::ChangedFiles;
 use crate::app::config::{MetricsKey, ServeKeys};
 use crate::app::notify::Recipient;
+use crate::app::oidc::OidcSettings;
 use crate::app::serve::ServeSettings;
 use crate::app::{Problem, settings};
 use crate::cli::choice::choice;
@@ -34,7 +35,7 @@ use crate::cli::{reply, say};
 use crate::controller::{Daemon, Handle, Note, Notice, Reader, Settings, Snapshot};
 use crate::engine::CacheClient;
 use crate::notifier::{Audience, notify};
-use crate::server::{self, Followed, HookRules, HookSecrets, Hooks, Reception, Site, Tls};
+use crate::server::{self, Followed, HookRules, HookSecrets, Hooks, Oidc, Reception, Site, Tls};
 use crate::service_manager;
 use crate::zk::SessionOptions;
 
@@ -208,6 +209,7 @@ impl Configured {
             reception: Reception {
                 cluster,
                 tokens,
+                oidc: settings.oidc()?.map(Oidc::new).map(Arc::new),
                 tls: certificate(&serve)?,
                 hosts: serve.hosts,
                 base_path: serve.base_path,
@@ -260,7 +262,15 @@ impl Running {
             }
             self.take(Configured::read(settings, options, &self.cache)?)
         };
+        let oidc = |new: Option<OidcSettings>| {
+            // Replacing it forgets the provider's keys.
+            if self.reception.borrow().oidc.as_deref().map(Oidc::settings) != new.as_ref() {
+                self.reception
+                    .send_modify(|it| it.oidc = new.map(Oidc::new).map(Arc::new));
+            }
+        };
         let renewed = [
+            settings.oidc().map(oidc),
             serve
                 .tokens()
                 .map(|tokens| self.reception.send_modify(|it| it.tokens = tokens)),

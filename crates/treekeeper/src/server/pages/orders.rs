@@ -269,7 +269,7 @@ pub(crate) async fn ask(
         failed: failed.map(|failed| Recovery::new(failed, may(&site, &caller, Action::Force))),
         outline,
         needs,
-        has_tokens: !site.reception.borrow().tokens.is_empty(),
+        has_tokens: site.oidc().is_some() || !site.reception.borrow().tokens.is_empty(),
         may_force: may(&site, &caller, Action::Force),
         act,
         asked,

@@ -119,6 +119,11 @@ impl Config {
             &self.webhook.previous,
             &self.commit_status.token,
         ];
-        others.into_iter().chain(notify).flatten()
+        let oidc = self
+            .serve
+            .oidc
+            .iter()
+            .flat_map(|keys| [&keys.client_secret, &keys.session_secret]);
+        others.into_iter().chain(notify).chain(oidc).flatten()
     }
 }

@@ -1,10 +1,12 @@
 //! The keys of `treekeeper serve`, its webhooks and its notifications.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
+use treekeeper_core::access::Role;
 use treekeeper_core::notification::{Event, Until};
 use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
@@ -50,6 +52,62 @@ pub struct ServeKeys {
     #[default(MetricsKey::Token)]
     pub metrics: MetricsKey,
     pub tls: ServeTlsKeys,
+    pub oidc: Option<OidcKeys>,
+}
+
+/// Single sign-on with OpenID Connect, for the dashboard and the API.
+#[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct OidcKeys {
+    /// The provider's issuer URL, exactly as in its tokens.
+    ///
+    /// Not set: no single sign-on.
+    #[schemars(example = &"https://login.example.com/realms/ops")]
+    pub issuer: Option<String>,
+    /// The id of the client that is registered with the provider.
+    ///
+    /// Not set: no single sign-on.
+    #[schemars(example = &"treekeeper")]
+    pub client_id: Option<String>,
+    /// The file or environment variable with the client's secret.
+    ///
+    /// Not set: a public client.
+    #[schemars(example = SecretPlace::File("/etc/treekeeper/oidc-client".into()))]
+    pub client_secret: Option<SecretPlace>,
+    /// The file or environment variable with at least 32 bytes that protect sign-ins; use the same on every replica.
+    ///
+    /// Not set: no single sign-on.
+    #[schemars(example = SecretPlace::File("/etc/treekeeper/oidc-session".into()))]
+    pub session_secret: Option<SecretPlace>,
+    /// The redirect URL that is registered with the provider.
+    ///
+    /// Not set: /login/callback at the address that the browser uses.
+    #[schemars(example = &"https://treekeeper.example.com/login/callback")]
+    pub redirect_url: Option<String>,
+    /// The scopes to request in addition to openid; many providers need "groups".
+    #[default(vec!["profile".to_owned(), "email".to_owned()])]
+    pub scopes: Vec<String>,
+    /// The claim that names a user in the audit log.
+    ///
+    /// Not set: the first of email, preferred_username and sub.
+    #[schemars(example = &"upn")]
+    pub name_claim: Option<String>,
+    /// Rules that grant roles, as [[serve.oidc.rule]] with `claims` and `role`, and for CI `issuer` and `audience`.
+    /// Without a matching rule, access is denied.
+    pub rule: Vec<OidcRuleKeys>,
+}
+
+/// A rule that grants a role.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OidcRuleKeys {
+    /// The claims that a token must have: { groups = "zk-admins" }.
+    pub claims: BTreeMap<String, String>,
+    pub role: Role,
+    /// Another issuer, whose tokens only the API accepts.
+    pub issuer: Option<String>,
+    /// The audience of the tokens; `client_id` by default.
+    pub audience: Option<String>,
 }
 
 /// TLS for the daemon, with PEM files that are reloaded when they change.

@@ -1,0 +1,176 @@
+//! The two routes of a sign-in with OpenID Connect: to the provider, and back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
+use ring::rand::{SystemRandom, generate};
+use treekeeper_core::model::hex;
+use treekeeper_core::operation::Timestamp;
+
+use super::gate::{Peer, status_of};
+use super::oidc::{Oidc, Pending, Rejection, shown};
+use super::pages::{Frame, show};
+use super::prefix::Prefix;
+use super::sessions::{self, SESSION_MAX};
+use super::{Site, browser, form, login};
+use crate::http::Address;
+use crate::progress::NOTE;
+
+/// How long a user may take at the provider.
+const PENDING_MAX: Duration = Duration::from_secs(10 * 60);
+/// The purpose of the key for a [`Pending`] sign-in.
+const PENDING: &str = "pending";
+/// A longer page to return to would overflow the cookie.
+const NEXT_BYTES_MAX: usize = 1024;
+
+/// A page of our own between the provider and the dashboard: browsers do not send a `SameSite=Strict` cookie along a
+/// chain of redirects that began on another site.
+#[derive(Template)]
+#[template(path = "signed_on.html")]
+struct SignedOn {
+    frame: Frame,
+    next: String,
+}
+
+/// Sends the browser to the provider.
+pub(super) async fn begin(
+    State(site): State<Arc<Site>>,
+    Extension(prefix): Extension<Prefix>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Response {
+    let Some(oidc) = site.oidc() else {
+        return Redirect::to("/login").into_response();
+    };
+    let fields = form::fields(uri.query().unwrap_or_default());
+    let next = Some(login::next(&fields))
+        .filter(|next| next.len() <= NEXT_BYTES_MAX)
+        .unwrap_or("/");
+    let redirect_url = oidc.settings().redirect_url.clone().unwrap_or_else(|| {
+        // The gate has checked the host. Only loopback addresses keep a `Secure` cookie without TLS.
+        let host = browser::host(&uri, &headers).unwrap_or_default();
+        let is_loopback = Address::parse(&format!("http://{host}")).is_ok_and(|address| address.is_private());
+        let is_proxied = headers
+            .get("x-forwarded-proto")
+            .is_some_and(|scheme| scheme == "https");
+        let is_plain = is_loopback && !is_proxied && site.reception.borrow().tls.is_none();
+        format!(
+            "http{}://{host}{}/login/callback",
+            if is_plain { "" } else { "s" },
+            prefix.0
+        )
+    });
+    let Some((pending, sealed)) = pending(&oidc, redirect_url, next) else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    match oidc.authorization_url(&pending).await {
+        Ok(url) => {
+            let cookie = browser::pending_cookie(&pending.state, &sealed, PENDING_MAX.as_secs());
+            ([(header::SET_COOKIE, cookie)], Redirect::to(&url)).into_response()
+        }
+        Err(rejection) => failed(&site, &rejection, next),
+    }
+}
+
+/// Finishes a sign-in that this browser has begun.
+pub(super) async fn callback(
+    State(site): State<Arc<Site>>,
+    Extension(Peer(peer)): Extension<Peer>,
+    Extension(prefix): Extension<Prefix>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let (fields, now) = (
+        form::fields(&query.unwrap_or_default()),
+        Timestamp::now().as_second(),
+    );
+    let field = |wanted: &str| {
+        fields
+            .iter()
+            .find(|(name, _)| name == wanted)
+            .map(|(_, value)| value.as_str())
+    };
+    let begun = site.oidc().and_then(|oidc| {
+        let texts = browser::pending(&headers)
+            .filter_map(|cookie| sessions::decrypt(&oidc.key(PENDING), cookie, now));
+        let mut all = texts.filter_map(|(text, _)| serde_json::from_str::<Pending>(&text).ok());
+        Some((
+            all.find(|pending| Some(pending.state.as_str()) == field("state"))?,
+            Arc::clone(&oidc),
+        ))
+    });
+    let Some((pending, oidc)) = begun else {
+        let wrong = "This sign-in has expired, or began in another browser or at another address. Try again.";
+        return login::page(&site, StatusCode::BAD_REQUEST, wrong, "/");
+    };
+    let holder = match field("code") {
+        Some(code) => oidc.redeem(code, &pending).await,
+        None => {
+            let cause = shown(field("error_description").or(field("error")).unwrap_or("no code"));
+            Err(Rejection::Invalid(format!(
+                "the provider rejected the sign-in: {cause}"
+            )))
+        }
+    };
+    let used = (header::SET_COOKIE, browser::pending_cookie(&pending.state, "", 0));
+    let session = match holder.map(|holder| sessions::seal_holder(&holder, &oidc, now)) {
+        Ok(Some(session)) => session,
+        Ok(None) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        Err(rejection) => {
+            // Anyone can cause these, so the log gets only as many as there may be wrong tokens.
+            if site.forgives(peer) {
+                tracing::warn!(target: NOTE, "a sign-in failed: {rejection}");
+            }
+            return ([used], failed(&site, &rejection, &pending.next)).into_response();
+        }
+    };
+    let cookie = browser::cookie(
+        &login::identity(&site, &headers, &prefix),
+        &session,
+        SESSION_MAX.as_secs(),
+    );
+    let onward = (header::REFRESH, format!("0; url={}{}", prefix.0, pending.next));
+    let page = SignedOn {
+        frame: Frame::bare("Signed in"),
+        next: pending.next,
+    };
+    (
+        AppendHeaders([(header::SET_COOKIE, cookie), used, onward]),
+        show(StatusCode::OK, &page),
+    )
+        .into_response()
+}
+
+/// Returns a new sign-in, and the value of its cookie.
+fn pending(oidc: &Oidc, redirect_url: String, next: &str) -> Option<(Pending, String)> {
+    let random = || Some(hex(&generate::<[u8; 32]>(&SystemRandom::new()).ok()?.expose()));
+    let pending = Pending {
+        state: random()?,
+        nonce: random()?,
+        verifier: random()?,
+        redirect_url,
+        next: next.to_owned(),
+    };
+    let (text, now) = (
+        serde_json::to_string(&pending).ok()?,
+        Timestamp::now().as_second(),
+    );
+    Some((
+        pending,
+        sessions::encrypt(&oidc.key(PENDING), &text, now, PENDING_MAX)?,
+    ))
+}
+
+fn failed(site: &Site, rejection: &Rejection, next: &str) -> Response {
+    login::page(
+        site,
+        status_of(rejection),
+        &format!("Single sign-on failed: {rejection}."),
+        next,
+    )
+}

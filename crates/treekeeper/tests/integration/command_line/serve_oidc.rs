@@ -1,0 +1,227 @@
+//! Single sign-on against a provider that misbehaves on request; `slow/gitea.rs` has a real one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use treekeeper_testkit::waiting::wait;
+
+use super::provider::{Key, Provider, encoded};
+use super::serve::{Desk, SECRET, exchange, get, request};
+use crate::support::treekeeper::Treekeeper;
+
+const RULE: &str = "[[serve.oidc.rule]]\nclaims = { groups = 'ops' }\nrole = 'operator'\n";
+
+fn section(treekeeper: &Treekeeper, issuer: &str, rules: &str) -> String {
+    let secret = treekeeper.file("session", SECRET.repeat(2));
+    format!(
+        "[serve.oidc]\nissuer = '{issuer}'\nclient_id = 'tk'\nsession_secret = {{ file = {secret:?} }}\n{rules}"
+    )
+}
+
+/// Returns the status and the first reason of the response to a bearer token.
+fn verdict(address: &str, token: &str) -> String {
+    let head = format!("GET /api/v1/status HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}");
+    let (status, body) = request(address, &head, "");
+    let body: Value = serde_json::from_str(&body).expect("JSON");
+    format!(
+        "{status} {}",
+        body["reasons"][0]
+            .as_str()
+            .filter(|_| status != 200)
+            .unwrap_or_default()
+    )
+}
+
+#[test]
+fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
+    let (key, job_key) = (Key::new("1"), Key::new("1"));
+    let (provider, jobs) = (Provider::start(&key), Provider::start(&job_key));
+    let of_jobs = format!(
+        "[[serve.oidc.rule]]\nissuer = '{}'\naudience = 'ci'\nclaims = {{ id = '4' }}\nrole = 'viewer'\n",
+        jobs.url
+    );
+    let desk = Desk::configured(SECRET, |treekeeper| {
+        section(treekeeper, &provider.url, &format!("{RULE}{of_jobs}"))
+    });
+    let (mut daemon, address) = desk.serve(&[]);
+    daemon.line_with("Synced to");
+    assert_eq!(get(&address, "/api/v1/status").0, 401);
+    let signed = |more: Value| key.sign(&provider.claims(&more));
+    let valid = provider.claims(&json!({}));
+    let cases = [
+        ("valid", signed(json!({}))),
+        ("expired", signed(json!({"exp": 1}))),
+        ("no expiry", signed(json!({"exp": null}))),
+        ("early", signed(json!({"nbf": 99_999_999_999_u64}))),
+        ("other audience", signed(json!({"aud": "ci"}))),
+        ("no audience", signed(json!({"aud": null}))),
+        ("unknown issuer", signed(json!({"iss": "http://127.0.0.1:1"}))),
+        ("other group", signed(json!({"groups": ["dev"]}))),
+        ("key of the other issuer", job_key.sign(&valid)),
+        ("no algorithm", key.sign_as("none", &valid)),
+        ("MAC", key.sign_as("HS256", &valid)),
+        (
+            "job",
+            job_key.sign(&jobs.claims(&json!({"aud": "ci", "id": "4"}))),
+        ),
+        (
+            "job with a user's group",
+            job_key.sign(&jobs.claims(&json!({"aud": "ci"}))),
+        ),
+    ];
+    assert_snapshot!(cases.map(|(name, token)| format!("{name}: {}", verdict(&address, &token))).join("\n"), @"
+    valid: 200 
+    expired: 401 invalid token: it has expired
+    no expiry: 401 invalid token: it has no `exp` claim
+    early: 401 invalid token: it is not valid yet
+    other audience: 401 invalid token: it is for another audience
+    no audience: 401 invalid token: it has no `aud` claim
+    unknown issuer: 401 invalid token: its issuer is not configured
+    other group: 403 no rule in [serve.oidc] grants 7 a role
+    key of the other issuer: 401 invalid token: its signature does not match
+    no algorithm: 401 invalid token: it is malformed, or uses an unsupported algorithm
+    MAC: 401 invalid token: its algorithm does not match the issuer's key
+    job: 200 
+    job with a user's group: 403 no rule in [serve.oidc] grants 7 a role
+    ");
+
+    desk.treekeeper
+        .file("token", signed(json!({"email": "ada@example.com"})));
+    let server = format!("http://{address}");
+    let run = |command| {
+        desk.treekeeper
+            .run(&[command, "--server", &server, "--token-file", "token"])
+    };
+    run("pause").expect(0);
+    assert!(
+        run("resume")
+            .expect(1)
+            .stderr
+            .contains("ada@example.com has the role operator")
+    );
+    assert!(desk.treekeeper.stdout(&["audit"]).contains("ada@example.com"));
+}
+
+#[test]
+fn keys_rotate_and_static_tokens_survive_the_provider() {
+    let (old, new) = (Key::new("old"), Key::new("new"));
+    let provider = Provider::start(&old);
+    provider.state().is_down = true;
+    let desk = Desk::configured(SECRET, |treekeeper| section(treekeeper, &provider.url, RULE));
+    let token = desk
+        .treekeeper
+        .stdout(&["token", "new", "ada", "--role", "admin", "--json"]);
+    let token: Value = serde_json::from_str(&token).expect("JSON");
+    desk.treekeeper
+        .file("tokens", token["line"].as_str().expect("a line"));
+    let (_daemon, address) = desk.serve(&["--tokens", "tokens"]);
+    let status = |key: &Key| {
+        std::thread::sleep(Duration::from_millis(50));
+        verdict(&address, &key.sign(&provider.claims(&json!({}))))[..3].to_owned()
+    };
+    assert_eq!(status(&old), "503");
+    assert_eq!(
+        verdict(&address, token["token"].as_str().expect("a token")),
+        "200 "
+    );
+    let (code, page) = get(&address, "/login/oidc");
+    assert!(
+        code == 503 && page.contains("provider is unavailable") && page.contains("name=\"token\""),
+        "{page}"
+    );
+
+    provider.state().is_down = false;
+    wait("the provider", || status(&old) == "200");
+    provider.state().keys = vec![new.public()];
+    wait("the new key", || status(&new) == "200");
+    assert_eq!(status(&old), "401");
+    let fetches = provider
+        .state()
+        .requests
+        .iter()
+        .filter(|(path, _)| path == "/keys")
+        .count();
+    assert!(fetches < 5, "unknown keys caused {fetches} fetches");
+}
+
+#[test]
+fn a_sign_in_belongs_to_its_browser_and_is_valid_on_every_replica() {
+    let key = Key::new("1");
+    let provider = Provider::start(&key);
+    let desk = Desk::configured(SECRET, |treekeeper| section(treekeeper, &provider.url, RULE));
+    let ((_one, one), (_two, two)) = (desk.serve(&[]), desk.serve(&[]));
+    let send = |address: &str, path: &str, cookie: &str| {
+        exchange(
+            address,
+            &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nCookie: {cookie}"),
+            "",
+        )
+    };
+    let header = |response: &str, name: &str| {
+        let value = response
+            .lines()
+            .find_map(|line| line.strip_prefix(name))
+            .unwrap_or_else(|| panic!("{response}"));
+        value.split(';').next().unwrap_or_default().to_owned()
+    };
+    let begun = send(&one, "/login/oidc?next=/hosts", "");
+    let (location, pending) = (header(&begun, "location: "), header(&begun, "set-cookie: "));
+    let fields = |text: &str| {
+        form_urlencoded::parse(text.as_bytes())
+            .into_owned()
+            .collect::<BTreeMap<_, _>>()
+    };
+    let asked = fields(location.split_once('?').expect("a query").1);
+    assert_eq!(asked["redirect_uri"], "http://localhost/login/callback");
+    let callback = format!("/login/callback?code=c&state={}", asked["state"]);
+    let finish = |nonce: &str, user: &str| {
+        provider.state().id_token = key.sign(&provider.claims(&json!({"nonce": nonce, "groups": null})));
+        provider.state().userinfo = json!({"sub": user, "groups": "ops"});
+        send(&two, &callback, &pending)
+    };
+    assert!(send(&two, &callback, "").starts_with("HTTP/1.1 400"));
+    assert!(send(&two, "/login/callback?code=c&state=other", &pending).starts_with("HTTP/1.1 400"));
+    assert!(finish("other", "7").starts_with("HTTP/1.1 401"));
+    assert!(finish(&asked["nonce"], "someone else").starts_with("HTTP/1.1 403"));
+    let finished = finish(&asked["nonce"], "7");
+    assert_eq!(header(&finished, "refresh: 0; url="), "/hosts");
+    let redeemed = provider
+        .state()
+        .requests
+        .iter()
+        .find(|(path, _)| path == "/token")
+        .cloned();
+    let verifier = &fields(&redeemed.expect("a request").1)["code_verifier"];
+    assert_eq!(encoded(Sha256::digest(verifier)), asked["code_challenge"]);
+
+    let session = header(&finished, "set-cookie: ");
+    let is_admitted = |cookie: &str| send(&one, "/api/v1/status", cookie).starts_with("HTTP/1.1 200");
+    assert!(is_admitted(&session));
+    assert!(!is_admitted(&pending.replace("pending-", "")));
+    desk.treekeeper.file("session", SECRET.repeat(3));
+    wait("the new secret to end the sign-in", || {
+        std::thread::sleep(Duration::from_millis(50));
+        send(&one, "/api/v1/status", &session).starts_with("HTTP/1.1 401")
+    });
+}
+
+#[test]
+fn a_configuration_that_would_admit_strangers_is_refused() {
+    let treekeeper = Treekeeper::new("127.0.0.1:1", "/nowhere");
+    let refusal = |issuer: &str, rules: &str| {
+        treekeeper.configure(&section(&treekeeper, issuer, rules));
+        let said = treekeeper.run(&["serve", "--check"]).expect(1).stderr;
+        said.lines()
+            .find(|line| line.starts_with("error"))
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let issuer = "https://login.example.com";
+    assert_snapshot!(refusal("http://login.example.com", RULE), @"error[TK1110]: serve.oidc.issuer: the URL must use https");
+    assert_snapshot!(refusal(issuer, ""), @"error[TK1110]: [serve.oidc] has no rule, so nobody could sign in");
+    assert_snapshot!(refusal(issuer, &RULE.replace("groups = 'ops'", "")), @"error[TK1110]: [[serve.oidc.rule]] number 1: it has no `claims`, so it would admit every account of the issuer");
+    assert_snapshot!(refusal(issuer, &format!("{RULE}{RULE}issuer = 'https://token.actions.githubusercontent.com'")), @"error[TK1110]: [[serve.oidc.rule]] number 2: anyone can get a token from https://token.actions.githubusercontent.com, so `claims` must include repository_id");
+}

@@ -1,7 +1,15 @@
 //! Access control lists, as backups keep them and `restore` puts them back.
 
 /// The permission to read.
-const READ: i32 = 1;
+pub const READ: i32 = 1;
+/// The permission to set data.
+pub const WRITE: i32 = 2;
+/// The permission to create children.
+pub const CREATE: i32 = 4;
+/// The permission to delete children.
+pub const DELETE: i32 = 8;
+/// The permission to set the ACL.
+pub const ADMIN: i32 = 16;
 /// Every permission.
 const ALL: i32 = 31;
 
@@ -35,6 +43,18 @@ impl AclEntry {
 }
 
 impl Acl {
+    /// Returns the permissions that an anonymous client has, or can give itself.
+    pub fn of_anyone(&self) -> i32 {
+        let is_anyone =
+            |entry: &&AclEntry| entry.scheme == "world" || entry.scheme == "ip" && entry.id.ends_with("/0");
+        let granted = self
+            .0
+            .iter()
+            .filter(is_anyone)
+            .fold(0, |sum, entry| sum | entry.permissions);
+        if granted & ADMIN == 0 { granted } else { ALL }
+    }
+
     /// Returns whether the server withheld a part of it.
     pub fn is_masked(&self) -> bool {
         self.0.iter().any(AclEntry::is_masked)

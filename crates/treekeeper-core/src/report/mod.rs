@@ -18,6 +18,7 @@ pub mod diagnostics;
 pub mod drift;
 pub mod ending;
 pub mod exit;
+pub mod exposure;
 pub mod files;
 pub mod findings;
 pub mod history;

@@ -8,6 +8,7 @@ use treekeeper_core::model::links::{self, LinkError};
 use treekeeper_core::model::secret::{has_secrets, mask_tree};
 use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_core::operation::Scope;
+use treekeeper_core::report::exposure::Exposure;
 use treekeeper_core::treefile::{Exported, LeftOut, ParseLimits, PrintOptions, export, live_to_json, print};
 
 use super::problem::Problem;
@@ -83,6 +84,17 @@ impl Subtree {
             };
             node.ephemeral_owner.is_none() && has_secrets(&path, &node.data, secret_names) && !is_left_out()
         })
+    }
+
+    /// Reads the ACLs, and returns what anyone may do here.
+    ///
+    /// # Errors
+    /// A lost session.
+    pub async fn exposure(&self, session: &Session, secret_names: &[String]) -> Result<Exposure, Problem> {
+        let below = self.tree.walk_from(self.node()).map(|id| self.tree.path(id));
+        let paths: Vec<ZnodePath> = self.path.parent().into_iter().chain(below).collect();
+        let acls = zk::read_acls(session, &paths).await?;
+        Ok(Exposure::of(&self.tree, self.node(), &acls, secret_names))
     }
 
     /// Returns how many znodes may not be read.

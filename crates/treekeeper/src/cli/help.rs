@@ -16,7 +16,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Deploy", "plan sync apply"),
     (
         "Inspect",
-        "status diff history hosts blame ls tree activity audit",
+        "status diff history hosts blame ls tree activity audit acl",
     ),
     ("Incidents", "stop pause resume rollback unpin restore lock"),
     ("Run as a service", "serve agent monitor token"),

@@ -59,11 +59,11 @@ use commands::demo as demo_command;
 #[cfg(feature = "serve")]
 use commands::serve;
 use commands::{Command, activity, apply, audit, blame, capture, completions, config};
+use commands::{acl, status, stop, sync, token, tree, unpin, validate};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
 use commands::{
     init, ln, lock, ls, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set,
 };
-use commands::{status, stop, sync, token, tree, unpin, validate};
 use global::Global;
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
@@ -123,7 +123,12 @@ fn refuse_misplaced_path(global: &Global, command: &Command) -> Result<(), Probl
     let is_znode = global.path.iter().any(|path| path.starts_with('/'));
     let hint = match command {
         Command::Import(_) if !global.path.is_empty() => "use `--at PATH` to choose the parent znode",
-        Command::Ls(_) | Command::Tree(_) | Command::Export(_) | Command::Get(_) | Command::Resolve(_)
+        Command::Acl(_)
+        | Command::Ls(_)
+        | Command::Tree(_)
+        | Command::Export(_)
+        | Command::Get(_)
+        | Command::Resolve(_)
             if is_znode =>
         {
             "pass the znode path as an argument, without `--path`"
@@ -140,6 +145,7 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
     refuse_misplaced_path(&global, &command)?;
     match command {
         Command::Init(options) => init::run(&global, &options),
+        Command::Acl(options) => acl::run(&global, &options),
         Command::Ls(options) => ls::run(&global, &options),
         Command::Sync(options) => sync::run(&global, &options),
         Command::Plan(options) => plan::run(&global, &options),

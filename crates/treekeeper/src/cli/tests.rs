@@ -90,6 +90,7 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("invalid", Reply::<reply::Invalid>::json_schema),
         ("lock-break", Reply::<lock::BreakReport>::json_schema),
         ("lock-show", Reply::<lock::LockReport>::json_schema),
+        ("acl-audit", Reply::<treekeeper_core::report::exposure::Exposure>::json_schema),
         ("ls", Reply::<ls::Listing>::json_schema),
         ("monitor", Reply::<monitor::MonitorReply>::json_schema),
         ("notification", Notification::json_schema),

@@ -2,6 +2,7 @@
 //!
 //! Commands never import each other; what they share is one level up, in files named after what they own.
 
+pub mod acl;
 pub mod activity;
 #[cfg(feature = "agent")]
 pub mod agent;
@@ -81,6 +82,7 @@ pub enum Command {
     Fmt(fmt::FmtArgs),
     Parse(parse::ParseArgs),
     Ls(ls::ListArgs),
+    Acl(acl::AclArgs),
     Tree(tree::TreeArgs),
     Export(export::ExportArgs),
     Import(import::ImportArgs),

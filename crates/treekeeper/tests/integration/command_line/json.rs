@@ -88,6 +88,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("error", 1, "lock break nobody"),
     ("tree", 0, "tree"),
     ("ls", 0, "ls /a"),
+    ("acl-audit", 2, "acl audit /a"),
     ("error", 1, "ls /nowhere"),
     ("init", 0, "init --yes adopted"),
     ("get", 0, "get /a"),

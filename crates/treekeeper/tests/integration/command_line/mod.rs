@@ -3,6 +3,7 @@
 //! Every text for users is compared completely; read a changed one as an operator at 3 a.m. would.
 
 mod access;
+mod acl_audit;
 mod against;
 mod agent;
 mod agent_crashes;
@@ -60,6 +61,7 @@ mod ownership;
 mod package;
 mod process;
 mod protect;
+mod provider;
 mod reader;
 mod receiver;
 mod reference;
@@ -77,6 +79,7 @@ mod serve_actions;
 mod serve_drift;
 mod serve_hostile;
 mod serve_incidents;
+mod serve_oidc;
 mod serve_orders;
 mod serve_proxied;
 mod serve_reads;

@@ -153,7 +153,8 @@ fn assert_file_is_silent(scene: &Scene, name: &str) {
 
 /// The commands whose purpose is printing what they read, or that never read a tree.
 const PRINT_DATA: [&str; 7] = ["parse", "tree", "export", "get", "fmt", "resolve", "ln"];
-const MEET_NO_SECRET: [&str; 15] = [
+const MEET_NO_SECRET: [&str; 16] = [
+    "acl",
     "ls",
     "activity",
     "agent",

@@ -19,6 +19,7 @@ use super::file_error::FileError;
 use super::problem::Problem;
 use crate::engine::{self, Updates};
 use crate::git::{self, SETTINGS_FILE};
+use crate::progress::{Amount, Progress};
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
 
 /// How many top-level znodes are listed at once.
@@ -151,7 +152,7 @@ fn exists(path: &Path) -> Problem {
 ///
 /// # Errors
 /// A file that exists or cannot be written, and then none is left; a failure of git.
-pub fn write(repository: &Repository, directory: &Path) -> Result<(), Problem> {
+pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> Result<(), Problem> {
     let settings = SourceFile {
         name: SETTINGS_FILE.to_owned(),
         bytes: repository.settings.clone().into_bytes(),
@@ -163,6 +164,41 @@ pub fn write(repository: &Repository, directory: &Path) -> Result<(), Problem> {
         ))
         .with_hint("adopt its subtrees one by one with `treekeeper export --layout`, or use a chroot")
     })?;
+    let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
+    let own = own_files(repository, directory);
+    let places = repository.places.iter().filter(|place| !place.is_empty());
+    let names: Vec<&str> = places
+        .chain(own.iter().map(|(name, _)| name))
+        .map(String::as_str)
+        .collect();
+    if let Some(name) = names.iter().find(|name| is_there(name)) {
+        return Err(exists(&directory.join(name)));
+    }
+    progress.begin("writing files", Amount::Known(repository.files.len()));
+    let counted = repository.files.iter().inspect(|_| progress.advance(1));
+    if let Err(error) = write_files(counted.chain(&own), directory) {
+        // A part of a subtree would be synced as if it were all of it.
+        for path in names.iter().map(|name| directory.join(name)) {
+            let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
+        }
+        return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
+    }
+    let mut files: Vec<_> = repository
+        .files
+        .iter()
+        .chain(&own)
+        .map(|(name, data)| (name.as_str(), &data[..]))
+        .collect();
+    files.sort_unstable_by_key(|(name, _)| *name);
+    progress.begin("staging files", Amount::Uncounted);
+    git::stage(directory, &files).map_err(|error| {
+        Problem::error(format!("the files were written, but not staged: {error}"))
+            .with_hint("run `git init` and `git add --force .` in the directory")
+    })
+}
+
+/// Returns the repository file, the README and the git attributes, without those that the directory has.
+fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBytes)> {
     let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
     let mut own = vec![(SETTINGS_FILE.to_owned(), bytes(&repository.settings))];
     own.extend((!is_there("README.md")).then(|| {
@@ -193,32 +229,7 @@ pub fn write(repository: &Repository, directory: &Path) -> Result<(), Problem> {
             bytes(if has_others { &of_mounts } else { &text }),
         ));
     }
-    let places = repository.places.iter().filter(|place| !place.is_empty());
-    let names: Vec<&str> = places
-        .chain(own.iter().map(|(name, _)| name))
-        .map(String::as_str)
-        .collect();
-    if let Some(name) = names.iter().find(|name| is_there(name)) {
-        return Err(exists(&directory.join(name)));
-    }
-    if let Err(error) = write_files(repository.files.iter().chain(&own), directory) {
-        // A part of a subtree would be synced as if it were all of it.
-        for path in names.iter().map(|name| directory.join(name)) {
-            let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
-        }
-        return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
-    }
-    let mut files: Vec<_> = repository
-        .files
-        .iter()
-        .chain(&own)
-        .map(|(name, data)| (name.as_str(), &data[..]))
-        .collect();
-    files.sort_unstable_by_key(|(name, _)| *name);
-    git::stage(directory, &files).map_err(|error| {
-        Problem::error(format!("the files were written, but not staged: {error}"))
-            .with_hint("run `git init` and `git add --force .` in the directory")
-    })
+    own
 }
 
 fn write_files<'a>(

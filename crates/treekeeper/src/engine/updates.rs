@@ -88,6 +88,18 @@ impl Updates {
         }
     }
 
+    /// Runs blocking work on another thread, and reports the progress that it counts.
+    pub async fn while_blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Progress) -> T + Send + 'static,
+    ) -> T {
+        let progress = Arc::clone(&self.progress);
+        let done = self
+            .during(tokio::task::spawn_blocking(move || work(&progress)))
+            .await;
+        done.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+    }
+
     /// Sends the progress. If the buffer is full it is dropped; the next report replaces it.
     fn working(&self) {
         let (work, done) = self.progress.now();

@@ -20,6 +20,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
 use crate::git::top_of_clone;
+use crate::progress::Progress;
 
 const EXAMPLES: &str = "\
 It reads the tree, skips runtime state and secrets, writes the rest as files, and stages them in git. It never writes to \
@@ -90,9 +91,15 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
             say::say("No configuration to adopt; writing an example.");
         }
     }
-    let repository = repository(&found.roots);
-    init::write(&repository, &options.directory)?;
-    let placed = found.roots.iter().zip(repository.places);
+    let (repository, directory) = (repository(&found.roots), options.directory.clone());
+    let placed = found.roots.iter().zip(repository.places.clone());
+    block_on(async |_| {
+        let write = move |progress: &Progress| init::write(&repository, &directory, progress);
+        shown(global.quiet, &mut |_| {}, async |updates| {
+            updates.while_blocking(write).await
+        })
+        .await
+    })?;
     let root_reply = |(root, from): (&Adopted, String)| RootReply {
         path: root.path.as_str().to_owned(),
         system: root.system.into_str(),
@@ -101,19 +108,17 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         znodes: root.znodes,
     };
     let secrets = found.roots.iter().flat_map(|root| &root.secrets);
+    let create_only = |glob: &String| Skipped {
+        path: glob.clone(),
+        reason: "created if missing, never updated".to_owned(),
+    };
+    let roots = found.roots.iter();
     found
         .skipped
-        .extend(found.roots.iter().flat_map(|root| root.ignored.clone()));
-    found.skipped.extend(
-        found
-            .roots
-            .iter()
-            .flat_map(|root| &root.create_only)
-            .map(|glob| Skipped {
-                path: glob.clone(),
-                reason: "created if missing, never updated".to_owned(),
-            }),
-    );
+        .extend(roots.clone().flat_map(|root| root.ignored.clone()));
+    found
+        .skipped
+        .extend(roots.flat_map(|root| &root.create_only).map(create_only));
     let report = InitReply {
         directory: options.directory.to_string_lossy().into_owned(),
         roots: placed
@@ -132,11 +137,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     if global.json {
         reply::print_ok(&report)?;
     } else if !global.quiet {
-        print_bytes(
-            report
-                .text(if global.verbose > 0 { usize::MAX } else { ROWS_MAX })
-                .as_bytes(),
-        )?;
+        let rows_max = if global.verbose > 0 { usize::MAX } else { ROWS_MAX };
+        print_bytes(report.text(rows_max).as_bytes())?;
     }
     Ok(Exit::Done)
 }

@@ -6,6 +6,7 @@
 mod chunks;
 mod draft;
 mod finish;
+mod ignored;
 mod index;
 mod join;
 mod leaves;
@@ -28,6 +29,7 @@ use crate::code::Code;
 use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
+pub use ignored::ignored_znodes;
 pub use index::{Index, IndexedFile, Revised};
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;

@@ -364,8 +364,8 @@ mod tests {
         });
         insta::assert_snapshot!(text.join("\n"), @r#"
         sync by force: {"order":"sync","force":true,"by":"jim","reason":null}
-        pause of healing /app until 2026-01-02T03:04:05Z: {"order":"pause","what":"heal","path":"/app","until":"2026-01-02T03:04:05Z","by":"jim","reason":null}
-        rollback to 1: {"order":"rollback","target":"1","force":false,"by":"jim","reason":null}
+        pause self-healing of /app until 2026-01-02T03:04:05Z: {"order":"pause","what":"heal","path":"/app","until":"2026-01-02T03:04:05Z","by":"jim","reason":null}
+        rollback 1: {"order":"rollback","target":"1","force":false,"by":"jim","reason":null}
         heal /app: {"order":"heal","path":"/app","by":"jim","reason":null}
         "#);
     }

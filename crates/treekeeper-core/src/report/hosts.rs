@@ -446,7 +446,7 @@ mod tests {
         hosts[0] = host("web-1", "new", "done");
         insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"
         1 of 2 hosts converged, 1 missing.
-        Rollout: the canaries have converged, 1 other host may deploy it from 2026-01-02T04:05:00Z.
+        Rollout: the canaries have converged; 1 other host can deploy it from 2026-01-02T04:05:00Z.
         host   role  version  state
         db-1   db    -        missing, last seen at 2026-01-02T03:04:05Z
         web-1  web   new      converged

@@ -16,10 +16,12 @@ use treekeeper_core::document::Format;
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
 use treekeeper_core::gate::{Absence, Blocker, MissingHost, Relation};
 use treekeeper_core::layer::validation::{Checks, Rule, Sources};
-use treekeeper_core::layer::{LayerLimits, Rules, dangling_links, joined_diagnostics, merge};
+use treekeeper_core::layer::{LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge};
 use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_core::model::protect::{Glob, ProtectedBy, Protection};
-use treekeeper_core::model::{ClusterVersion, Overlay, Revision, Text, Value, ZnodePath};
+use treekeeper_core::model::{
+    ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
+};
 use treekeeper_core::operation::{OpFault, Refusal, Stale};
 use treekeeper_core::plan::saved::{SavedFault, StaleItem};
 use treekeeper_core::plan::{DeleteBudget, Lost, Obstacle, OverBudget, TooLarge, Unnamed};
@@ -103,7 +105,7 @@ fn collect(directory: &Path, named: &mut BTreeSet<String>) {
 /// Returns the codes that tree files of an entry cause, each once.
 fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
     let (mut parsed, mut limits) = (ParseLimits::default(), LayerLimits::default());
-    let mut trees = Vec::new();
+    let (mut trees, mut ignored) = (Vec::new(), None);
     let (mut found, mut sources, mut rules) = (Vec::new(), Vec::new(), Vec::new());
     for sample in entry.samples.iter().filter(|sample| sample.kind == kind) {
         let (mut name, mut bytes) = ("example.zk", sample.text.clone().into_bytes());
@@ -118,6 +120,12 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
             bytes,
         };
         let source = Arc::new(source);
+        if sample.text.starts_with("[ownership]") {
+            let glob = sample.text.split('"').nth(1).unwrap();
+            let rule = OwnershipRule::parse(glob, Share::Ignore, RuleSource::Repository).unwrap();
+            ignored = Some((source, Ownership::new(vec![rule])));
+            continue;
+        }
         if name == "treekeeper.toml" {
             rules.push(rule(&sample.text, source));
             continue;
@@ -142,6 +150,11 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
             };
             found.extend(files.diagnostics(checks.unparsable(&desired, &[])));
             found.extend(checks.idle(&desired));
+            found.extend(
+                ignored
+                    .iter()
+                    .flat_map(|(file, ownership)| ignored_znodes(file, ownership, &desired)),
+            );
         }
         Ok(_) => {}
     }

@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
 use treekeeper_core::layer::validation::{Rule, Sources};
 use treekeeper_core::layer::{self, Declared, Rules};
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Layers, Ownership, OwnershipRule, ZnodePath, printable};
+use treekeeper_core::model::{DesiredTree, Layers, printable};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile};
@@ -152,13 +151,14 @@ impl TreeFiles {
             warnings.extend(
                 owners
                     .iter()
-                    .flat_map(|(file, ownership)| ignored(file, ownership, desired)),
+                    .flat_map(|(file, ownership)| layer::ignored_znodes(file, ownership, desired)),
             );
             let found = self.validate(desired, validate, &mounts, rules).into_iter();
             let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
             warnings.extend(warned);
             diagnostics.extend(wrong);
         }
+        let shown = |path: &PathBuf| printable(&path.to_string_lossy()).into_owned();
         Ok(Verdict {
             files: self.files.len(),
             mounted,
@@ -167,11 +167,7 @@ impl TreeFiles {
             protect,
             diagnostics,
             warnings,
-            unread: self
-                .unread
-                .iter()
-                .map(|path| printable(&path.to_string_lossy()).into_owned())
-                .collect(),
+            unread: self.unread.iter().map(shown).collect(),
         })
     }
 
@@ -238,32 +234,6 @@ impl TreeFiles {
             }
         })
     }
-}
-
-/// Returns a warning for the znodes that the files define and a repository file ignores.
-fn ignored(file: &Arc<SourceFile>, ownership: &Ownership, desired: &DesiredTree) -> Vec<Diagnostic> {
-    let source = file.readable();
-    let text = String::from_utf8_lossy(&source.bytes);
-    let warning = |(path, rule): (ZnodePath, &OwnershipRule)| Diagnostic {
-        code: Code::IGNORED_ZNODE,
-        message: rule.overriding(&path),
-        primary: Label {
-            source: Arc::clone(&source),
-            span: text
-                .find(&*rule.written)
-                .map_or(0..0, |start| start..start + rule.written.len()),
-            text: String::new(),
-        },
-        secondary: None,
-        help: Some(
-            "to manage the znode, remove the glob; otherwise, remove the znode from the files".to_owned(),
-        ),
-    };
-    ownership
-        .ignored_in(&desired.tree)
-        .into_iter()
-        .map(warning)
-        .collect()
 }
 
 /// Returns the deepest directory that holds all of these, or is one of them.

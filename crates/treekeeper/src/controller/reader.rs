@@ -90,7 +90,7 @@ pub enum Answer {
     Action(AuditEntry),
     Hosts(HostsReport),
     History(HistoryReport, Commits),
-    Deployment(KnownDeployment, MaskedPlan, Commits),
+    Deployment(Box<KnownDeployment>, MaskedPlan, Commits),
     Level(LevelReport),
     Znode(SeenZnode),
     Blame(BlameReport),
@@ -350,7 +350,7 @@ impl Sources {
                 random_key(),
             );
             let commits = repository.commits([chosen.deployment.commit.as_str()]);
-            Ok(Answer::Deployment(chosen.deployment, plan, commits))
+            Ok(Answer::Deployment(Box::new(chosen.deployment), plan, commits))
         })
         .await
     }

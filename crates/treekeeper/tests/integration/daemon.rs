@@ -268,9 +268,9 @@ fn a_standby_gives_orders_to_the_leader() {
     Sync: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Rollback to 1: begins.
+    Rollback 1: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Rollback to 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Rollback 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(scene.direct.stdout(&["history"]).matches(" jim").count(), @"2");
 }

@@ -131,7 +131,7 @@ fn syntax_errors_have_their_line_and_column() {
     m/x:2:2: /m/x is not valid JSON: it is not UTF-8
     m/x:1:18: /m/x is not well-formed XML: the text ends inside an element
     m/x:3:1: /m/x is not well-formed XML: expected 'b' tag, not 'a'
-    m/x:2:1: /m/x is not well-formed XML: unexpected text or markup; a document has one root element
+    m/x:2:1: /m/x is not well-formed XML: unexpected text or markup; a document must have exactly one root element
     m/x:1:4: /m/x is not well-formed XML: it is not UTF-8
     m/x:1:8: /m/x is not a well-formed XML fragment: the element 'b' is not closed
     m/x:1:5: /m/x is not a well-formed XML fragment: the element 'b' was not opened

@@ -118,6 +118,7 @@ fn texts_are_compared_line_by_line() {
         123    <host>h121</host><password>•••a4fe56e2</password>
         124    <host>h122</host><password>•••269b9459</password>
         125    <host>h123</host><password>•••026fcc70</password>
+        ...
         299    <host>h297</host><password>•••1cd7155d</password>
         300    <host>h298</host><password>•••e353dc0b</password>
         301    <host>h299</host><password>•••8bcecb47</password>
@@ -129,7 +130,7 @@ fn texts_are_compared_line_by_line() {
     ");
     let yaml = numbered(|it| format!("- name: n{it}\n"));
     insta::assert_snapshot!(change(&yaml, &yaml.replace("- name: n7\n", "")), @"
-    ~ text: 1 of 400 lines removed, 0 added
+    ~ text: 1 line removed
          5  - name: n4
          6  - name: n5
          7  - name: n6
@@ -252,7 +253,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
         .replace("key90: v ", "key90: w ")
         .replace("key200:", "new\nkey200:\u{a0}");
     insta::assert_snapshot!(change(&text, &new), @r"
-    ~ text: 3 of 400 lines removed, 4 added
+    ~ text: 3 lines removed, 4 added
           5  key4: v
           6  key5: v
           7  key6: v
@@ -261,6 +262,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
           9  key8: v
          10  key9: v
          11  key10: v
+        ...
          88  key87: v
          89  key88: v
          90  key89: v
@@ -269,6 +271,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
          92  key91: v
          93  key92: v
          94  key93: v
+        ...
         198  key197: v
         199  key198: v
         200  key199: v

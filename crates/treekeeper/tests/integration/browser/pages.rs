@@ -74,7 +74,7 @@ fn every_page_works_without_scripts() {
     for (page, text) in [
         ("Plan", "Nothing to change"),
         ("Drift", "Nothing to change"),
-        ("Tree", "children here"),
+        ("Tree", " children"),
         ("Hosts", "No hosts are registered"),
         ("History", "web shop"),
         ("Activity", "Activity"),

@@ -49,12 +49,12 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
     assert_snapshot!(entries.iter().rev().map(line).collect::<String>().replace('"', ""), @"
     stop: stop (fire) succeeded 0
     sync: sync by force (fixed) succeeded 0
-    pause: pause of syncs until 2099-01-01T00:00:00Z (null) succeeded 0
-    resume: end of the pause of syncs (null) succeeded 0
+    pause: pause automatic syncs until 2099-01-01T00:00:00Z (null) succeeded 0
+    resume: resume automatic syncs (null) succeeded 0
     resume: resume (null) refused 1
-    rollback: rollback to 1 (null) succeeded 0
+    rollback: rollback 1 (null) succeeded 0
     unpin: unpin (null) succeeded 0
-    restore: restore of backup 9 (null) failed 1
+    restore: restore backup 9 (null) failed 1
     lock-break: lock break of x__lock__0000000001 (null) succeeded 0
     ");
     let rollback = scene

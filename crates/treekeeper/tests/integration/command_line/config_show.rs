@@ -100,6 +100,12 @@ fn without_files_everything_is_a_default() {
     # certificate                                # not set: no client certificate
     # key                                        # not set: no client certificate
 
+    [auth.kerberos]
+    # principal                                  # not set: the first principal in the keytab or the ticket cache
+    # keytab                                     # not set: the ticket cache of `kinit`
+    # service                                    # not set: zookeeper
+    # server_principal                           # not set: derived from `service`
+
     [serve]
     listen = "127.0.0.1:7070"                    # default
     poll = "60s"                                 # default
@@ -117,6 +123,16 @@ fn without_files_everything_is_a_default() {
     [serve.tls]
     # certificate                                # not set: plain HTTP
     # key                                        # not set: plain HTTP
+
+    [serve.oidc]
+    # issuer                                     # not set: no single sign-on
+    # client_id                                  # not set: no single sign-on
+    # client_secret                              # not set: a public client
+    # session_secret                             # not set: no single sign-on
+    # redirect_url                               # not set: /login/callback at the address that the browser uses
+    scopes = ["profile", "email"]                # default
+    # name_claim                                 # not set: the first of email, preferred_username and sub
+    rule = []                                    # default
 
     [agent]
     # host                                       # not set: the machine's host name
@@ -252,7 +268,7 @@ fn every_key_can_be_set_in_the_environment() {
     protect = ["/roles/**"]                      # environment variable TREEKEEPER_DELETE_PROTECT
     "#);
     let said = treekeeper.run(&["config", "check"]).expect(0).stderr;
-    assert_snapshot!(said, @"The configuration is ok: mine.toml, TREEKEEPER_GIT_URL, TREEKEEPER_GIT_RETRIES, TREEKEEPER_DELETE_PROTECT.");
+    assert_snapshot!(said, @"The configuration is valid (sources: mine.toml, TREEKEEPER_GIT_URL, TREEKEEPER_GIT_RETRIES, TREEKEEPER_DELETE_PROTECT).");
 }
 
 #[test]

@@ -249,7 +249,7 @@ fn the_whole_story() {
        $ echo and >> solr/shop/stopwords.txt
        $ treekeeper plan --worktree .
        ...
-           ~ text: 0 of 2 lines removed, 1 added
+           ~ text: 1 line added
                  1  a
                  2  the
                + 3  and
@@ -283,7 +283,7 @@ fn the_whole_story() {
        ...
        Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction.
        $ treekeeper resume --heal
-       Healing is no longer paused.
+       Self-healing is no longer paused.
        # both hosts follow
 
     10. A daemon does all of this

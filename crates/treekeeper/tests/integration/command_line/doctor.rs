@@ -74,7 +74,7 @@ fn a_cluster_that_was_never_synced_is_well() {
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(reported(&scene, &[], 0), @"
-    ok repository: fetched <first short> in N ms, 1 tree file can be read from the mirror
+    ok repository: fetched <first short> in N ms; it has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
     ok cluster: never synced: the first sync creates the znodes it needs
@@ -93,12 +93,12 @@ fn a_cluster_that_was_never_synced_is_well() {
 fn a_synced_cluster_is_well() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     assert_snapshot!(reported(&scene, &[], 0), @"
-    ok repository: fetched <first short> in N ms, 1 tree file can be read from the mirror
+    ok repository: fetched <first short> in N ms; it has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
     ok cluster: the state is readable and manages 1 top-level znode
     ok access: the ACLs allow full access to /, /hosts, /treekeeper and 1 top-level znode
-    warning open ACLs: anyone can change /a, /, /hosts, /treekeeper/state | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
+    warning open ACLs: anyone can change /a, /, /hosts, /treekeeper, /treekeeper/state and 1 more | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
     ok new znodes: anyone can read and change them
     ok quotas: none on managed top-level znodes
     ok lock style: zktools, like earlier syncs
@@ -141,7 +141,7 @@ fn what_would_refuse_a_sync_fails() {
     let ill: Vec<&str> = lines.lines().filter(|line| !line.starts_with("ok ")).collect();
     assert_snapshot!(ill.join("\n"), @r#"
     fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
-    warning open ACLs: anyone can change /, /hosts, /treekeeper/state | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
+    warning open ACLs: anyone can change /, /hosts, /treekeeper, /treekeeper/state, /hosts-lock | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
     fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock
     fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | if it is no longer needed, run `treekeeper lock break NODE`
     "#);

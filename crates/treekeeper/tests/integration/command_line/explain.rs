@@ -74,7 +74,7 @@ fn a_refusal_is_found_by_its_name() {
     Example:
 
         $ treekeeper sync
-        refused[TK1007]: the plan deletes 98% of /crm (40 of 41 znodes); the limit is 30%
+        refused[TK1007]: the plan deletes 80% of /web (40 of 50 znodes); the limit is 30%
           /web: 40 of 50 znodes, 80 %
         hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 40` to allow it once
 
@@ -141,6 +141,7 @@ fn without_a_code_all_are_listed() {
     TK0505  quotes-in-name           the quotes become part of the name
     TK0580  unparsable               a znode with a JSON, XML or YAML extension does not parse
     TK0581  idle-rule                a validation rule matches no znode
+    TK0582  ignored-znode            the files define a znode that is ignored
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)

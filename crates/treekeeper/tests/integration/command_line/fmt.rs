@@ -261,8 +261,7 @@ fn the_help_shows_examples() {
       treekeeper fmt - < a.zk              for editors: format standard input to standard output
 
     A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are
-    rejected, as they
-    are in a commit.
+    rejected, as they are in a commit.
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");

@@ -33,6 +33,7 @@ fn the_help_of_the_program() {
       tree         Print a live subtree with its data
       activity     Show the recent events of `treekeeper serve`
       audit        Show who stopped, paused, rolled back or overrode what
+      acl          Find znodes that anyone can change, and exposed secrets
 
     Incidents:
       stop         Block all syncs and host deploys (ALL STOP)
@@ -118,7 +119,7 @@ fn the_help_of_sync() {
               How a sync handles drift [default: `on_drift` in the machine configuration]
 
               Possible values:
-              - overwrite: Make the whole tree match the commit, after backing the drift up
+              - overwrite: Make the whole tree match the commit, after backing up the drift
               - keep:      Write only the znodes that the commit changed
               - refuse:    Exit with 3 instead of overwriting any drift
 
@@ -215,7 +216,7 @@ fn the_options_of_every_command_are_shown_once() {
               Explain each decision on standard error; -vv also shows the requests to ZooKeeper and git
 
       -q, --quiet
-              Print errors only
+              Suppress logs and summaries; print only errors and requested output
 
           --log-format <FORMAT>
               Write standard error as a structured log with timestamps [default: plain text]

@@ -103,7 +103,7 @@ fn the_examples_are_valid() {
         let places = places.iter().map(String::as_str);
         treekeeper.stdout(&["validate"].into_iter().chain(places).collect::<Vec<_>>())
     };
-    assert_eq!(valid(&["layouts"]), "Valid: 0 files, 4 mounts, 16 znodes.\n");
+    assert_eq!(valid(&["layouts"]), "Valid: 4 mounts, 16 znodes.\n");
     for environment in ["dev", "stage", "prod"] {
         let said = valid(&["environments/base", &format!("environments/envs/{environment}")]);
         assert_eq!(said, "Valid: 2 files, 2 znodes.\n");

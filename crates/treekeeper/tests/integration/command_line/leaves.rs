@@ -79,7 +79,7 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
       | ^^^^^^^^^^^^^ mounted here
       = help: set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
 
-    warning[TK0580]: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document has one root element
+    warning[TK0580]: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element
      --> REPOSITORY/solr/._schema.xml:1:1
       |
     1 | x
@@ -90,7 +90,7 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
     assert_snapshot!(planned, @r#"
     warning: a.properties:2: the key db.password is repeated, and its last value is used; remove the earlier line
     warning: treekeeper.toml:7: 3 git or desktop metadata files would become znodes, such as solr/.DS_Store; set `ignore = ["*.md", ".DS_Store", "._*", ".gitkeep"]` in the [[mount]]
-    warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document has one root element (line 1) [TK0580]
+    warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element (line 1) [TK0580]
     "#);
     assert_eq!(warnings("sync"), planned);
     assert_eq!(scene.session.get("/c/db/password"), b"hunter3");

@@ -165,20 +165,20 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.said(&["sync", "-v"]), @"
-    DEBUG reads the cluster version and treekeeper's state
-    DEBUG fetches the commit to deploy; <first short> is deployed
-    DEBUG checks that <second short> descends from the deployed commit <first short>
+    DEBUG reading the cluster version and treekeeper's state
+    DEBUG fetching the commit to deploy; <first short> is deployed
+    DEBUG checking that <second short> descends from the deployed commit <first short>
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    DEBUG reads the tree files of <second short>
-    DEBUG reads the hosts, which must all run the deployed commit
-    DEBUG acquires the cluster lock, then rereads the cluster
-    DEBUG reads the hosts, which must all run the deployed commit
+    DEBUG reading the tree files of <second short>
+    DEBUG reading the hosts, which must all run the deployed commit
+    DEBUG acquiring the cluster lock, then rereading the cluster
+    DEBUG reading the hosts, which must all run the deployed commit
     INFO Version mismatch detected, resyncing
-    DEBUG compares /a with the files, to write only the differences
+    DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
-    DEBUG sends 1 change in one atomic transaction
-    DEBUG verifies the written znodes
+    DEBUG sending 1 change in one atomic transaction
+    DEBUG verifying the written znodes
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");

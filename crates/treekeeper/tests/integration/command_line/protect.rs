@@ -100,13 +100,13 @@ fn settings_of_the_repository_that_hold_anything_else() {
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected one of `delete`, `mount`, `validate`, `ownership`
-    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+    hint: check the spelling: the repository file accepts only [[mount]], [[validate]], [ownership] and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     ");
     assert_snapshot!(refused("[delete]\nprotect = ['roles/**']\n"), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**
-    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+    hint: correct the repository file, and check it with `treekeeper validate`
     "#);
     scene.configure("[delete]\nprotect = ['/a//b']\n");
     assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the machine configuration: "/a//b" in `protect`: a glob cannot have an empty segment or a trailing slash"#);

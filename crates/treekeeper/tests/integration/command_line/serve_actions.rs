@@ -110,7 +110,7 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
     ada sync null succeeded
     ada resume null refused
     ada stop fire succeeded
-    ada pause of the hosts null refused
+    ada pause host deploys null refused
     ada sync null refused
     ada sync null refused
     ada resume null succeeded

@@ -144,6 +144,6 @@ fn ten_thousand_globs_are_taken_and_wrong_ones_are_named() {
     assert!(last_lines(&globs(10_001)).contains("[ownership] has 10001 globs; the limit is 10000"));
     assert_snapshot!(last_lines("[ownership]\ncreate_only = [\"configs\"]\n"), @r#"
     error[TK1110]: treekeeper.toml:6 in commit <wrong short>: "configs" in `create_only` of [ownership]: a glob must begin with a slash, such as /roles/**
-    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+    hint: correct the repository file, and check it with `treekeeper validate`
     "#);
 }

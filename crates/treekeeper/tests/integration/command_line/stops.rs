@@ -120,7 +120,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
     hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix and deploy it: `treekeeper sync --force`
     Resumed: hosts should run <first>.
-    13 of 13 hosts can deploy it now; syncs of other commits are blocked until they have:
+    13 of 13 hosts must still deploy it before another commit can be synced:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
       host web-2 at fine
       host web-3 without a version, reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -142,15 +142,15 @@ fn resume_says_what_comes_next() {
     let at = |version: &str| format!("{{\"version\":\"{version}\"}}");
     scene.session.create("/hosts/web-1", at(&id).as_bytes());
     scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @r"
+    assert_snapshot!(scene.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    The host already runs it.
+    The host is already running it.
     ");
     scene.session.create("/hosts/web-2", at(&id).as_bytes());
     scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @r"
+    assert_snapshot!(scene.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    All 2 hosts already run it.
+    Both hosts are already running it.
     ");
     scene.session.set("/hosts/web-2", at("old").as_bytes());
     let mut state = scene.session.json("/treekeeper/state");
@@ -159,9 +159,9 @@ fn resume_says_what_comes_next() {
         .session
         .set("/treekeeper/state", state.to_string().as_bytes());
     scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @r"
+    assert_snapshot!(scene.said(&["resume"]), @"
     Resumed: hosts should run <first>.
-    1 of 2 hosts can deploy it now; syncs of other commits are blocked until they have:
+    1 of 2 hosts must still deploy it before another commit can be synced:
       host web-2 at old
     The cluster is pinned at <first short> by jim@web-1 since TIME: syncs of other commits are blocked until `treekeeper unpin`.
     ");

@@ -265,7 +265,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     2 | protect = ['/a', 'roles/**']
       |                  ^^^^^^^^^^
-      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+      = help: correct the repository file, and check it with `treekeeper validate`
 
     error: found 1 error in the files
     "#);
@@ -275,7 +275,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     2 | zookeeper = 'evil:2181'
       | ^^^^^^^^^
-      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+      = help: check the spelling: the repository file accepts only [[mount]], [[validate]], [ownership] and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
     error: found 1 error in the files
     ");
@@ -285,7 +285,7 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
       |
     1 | [delete
       |        ^
-      = help: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+      = help: correct the repository file, and check it with `treekeeper validate`
 
     error: found 1 error in the files
     ");

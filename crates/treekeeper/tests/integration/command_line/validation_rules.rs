@@ -213,7 +213,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     scene.commit("no glob", &[("treekeeper.toml", &settings)]);
     assert_snapshot!(scene.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
-    hint: the repository file holds only [[mount]], [[validate]], [ownership] and `protect` of [delete]; every other key belongs in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+    hint: correct the repository file, and check it with `treekeeper validate`
     ");
     let settings = settings.replace("'solr/*", "'/solr/*");
     let files = |text| {
@@ -226,7 +226,7 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     };
     scene.commit("first", &files("a: 1"));
     assert_snapshot!(validate(&scene, &["."], 0), @"
-    Valid: 0 files, 1 mount, 5 znodes; 2 warnings.
+    Valid: 1 mount, 5 znodes; 2 warnings.
     warning[TK0580]: /configs/a.xml is not well-formed XML: the text ends inside an element
      --> ./solr/a.xml:1:18
       |

@@ -1,0 +1,37 @@
+//! Warns of znodes that the files define to no effect.
+
+use std::sync::Arc;
+
+use crate::code::Code;
+use crate::model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
+use crate::treefile::{Diagnostic, Label, SourceFile};
+
+/// Returns a warning for the znodes that the files define and a repository file ignores.
+pub fn ignored_znodes(
+    file: &Arc<SourceFile>,
+    ownership: &Ownership,
+    desired: &DesiredTree,
+) -> Vec<Diagnostic> {
+    let source = file.readable();
+    let text = String::from_utf8_lossy(&source.bytes);
+    let warning = |(path, rule): (ZnodePath, &OwnershipRule)| Diagnostic {
+        code: Code::IGNORED_ZNODE,
+        message: rule.overriding(&path),
+        primary: Label {
+            source: Arc::clone(&source),
+            span: text
+                .find(&*rule.written)
+                .map_or(0..0, |start| start..start + rule.written.len()),
+            text: String::new(),
+        },
+        secondary: None,
+        help: Some(
+            "to manage the znode, remove the glob; otherwise, remove the znode from the files".to_owned(),
+        ),
+    };
+    ownership
+        .ignored_in(&desired.tree)
+        .into_iter()
+        .map(warning)
+        .collect()
+}

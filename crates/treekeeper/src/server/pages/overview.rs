@@ -338,7 +338,7 @@ fn lift(code: &Code) -> Option<Lift> {
     let entry = ENTRIES.iter().find(|entry| entry.code == *code)?;
     Some(Lift {
         code: code.as_str(),
-        title: entry.title,
+        title: entry.title.split(" (exit code").next().unwrap_or(entry.title),
         fix: entry.fix.clone(),
     })
 }

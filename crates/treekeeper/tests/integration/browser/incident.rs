@@ -69,7 +69,7 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
     shows("2 of 2 converged");
 
     let bad = push(0);
-    shows(&format!("Failed deploy: {bad:.12}, which failed on web-1"));
+    shows(&format!("Recover from {bad:.12}, which failed on web-1"));
     shows(&format!("treekeeper rollback {good:.12} --force"));
     shows("0 of 2 converged");
     assert!(runs("web-2", &good));
@@ -85,7 +85,7 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
     browser.click("main form button");
     shows(&format!("Synced to {fix:.12}"));
     shows(&format!("Converged: 2 of 2 hosts at {fix:.12}"));
-    assert!(!browser.text().contains("Failed deploy"));
+    assert!(!browser.text().contains("Recover from"));
 
     open("/activity");
     let rows = browser.texts("#audit li");

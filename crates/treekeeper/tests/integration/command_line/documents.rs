@@ -23,7 +23,10 @@ fn documents() -> Vec<(String, String)> {
     let places = [
         "",
         "docs",
+        "docs/concepts",
+        "docs/how-to",
         "docs/internals",
+        "docs/runbooks",
         "contrib/helm/treekeeper",
         "contrib/kubernetes",
         "contrib/systemd",
@@ -54,8 +57,9 @@ fn every_configuration_in_the_documents_is_ok() {
     let treekeeper = Treekeeper::offline();
     let home = treekeeper.home();
     // What a configuration names is there, here instead of in the system's directory.
-    for name in ["webhook", "webhook.old"] {
-        fs::write(home.join(name), "a secret of a webhook\n").unwrap();
+    for name in ["webhook", "webhook.old", "oidc-client", "oidc-session", "keytab"] {
+        // A keytab begins with this byte.
+        fs::write(home.join(name), "\x05 a secret that is long enough for all\n").unwrap();
         fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
     let mut count = 0;

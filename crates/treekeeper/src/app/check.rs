@@ -67,6 +67,7 @@ fn problems(settings: &Settings) -> Vec<Problem> {
         repository.and_then(Result::err),
         recipients,
         settings.serve().err(),
+        settings.oidc().err(),
         settings.webhook_secrets().err(),
         agent,
     ];

@@ -37,6 +37,11 @@ impl OidcSettings {
         };
         check_url(issuer).map_err(|why| Problem::configuration(format!("serve.oidc.issuer: {why}")))?;
         if let Some(url) = &keys.redirect_url {
+            if !url.ends_with("/login/callback") {
+                return Err(Problem::configuration(
+                    "serve.oidc.redirect_url must end with /login/callback",
+                ));
+            }
             check_url(url)
                 .map_err(|why| Problem::configuration(format!("serve.oidc.redirect_url: {why}")))?;
         }

@@ -4,14 +4,16 @@ use super::catalogue::keys;
 
 /// Sections that name secrets, in which people may write one itself.
 pub const SECRET_SECTIONS: [&str; 4] = ["auth", "webhook", "notify", "commit_status"];
-/// Their keys that take one of a few words.
+/// The end of the keys that name secrets in `[serve.oidc]`.
+pub const SECRET_KEY: &str = "_secret";
+/// Keys of those sections that take one of a few words.
 pub const WORDS: [&str; 3] = ["events", "forge", "success"];
 
 /// Returns what is wrong, as `sentence` does, without the value where it may be a secret.
 pub fn private_sentence(message: &str, key: &str) -> String {
     let is_word = WORDS.iter().any(|name| key.ends_with(name));
     let names_secrets = SECRET_SECTIONS.iter().any(|section| key.starts_with(section));
-    match names_secrets && !is_word {
+    match names_secrets && !is_word || key.ends_with(SECRET_KEY) {
         true => format!("invalid value for {key}; it is not shown because it may be a secret"),
         false => sentence(message, key),
     }

@@ -174,6 +174,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     let names_a_key = ["unknown field", "missing field", "duplicate"];
     let shows_a_value = !names_a_key.iter().any(|words| error.message().starts_with(words));
     let section = secret_section(whole_line).or_else(|| header.and_then(secret_section));
+    let section = section.or(whole_line.contains(fault::SECRET_KEY).then_some("serve.oidc"));
     let is_of_auth = section == Some("auth");
     if is_of_auth && whole_line.trim_start().starts_with("acl") {
         return Problem::configuration(format!("{place}: invalid value for acl")).with_hint(ACL_HINT);

@@ -223,7 +223,7 @@ impl Configured {
 
 impl Running {
     /// Replaces everything by what the configuration says now, or nothing.
-    fn take(&self, configured: Configured) -> Result<(), Problem> {
+    fn take(&self, mut configured: Configured) -> Result<(), Problem> {
         if configured.listen != self.listen {
             let (old, new) = (self.listen, configured.listen);
             let text =
@@ -233,9 +233,16 @@ impl Running {
         self.handle.configure(configured.settings);
         self.hooks.replace(&configured.hooks);
         self.audience.send_replace(configured.audience);
+        configured.reception.oidc = self.with_known_keys(configured.reception.oidc);
         let old = self.reception.send_replace(configured.reception);
         tokio::spawn(async move { old.reader.close().await });
         Ok(())
+    }
+
+    /// Returns the running single sign-on if its settings are unchanged: it has the keys of a provider that may be down.
+    fn with_known_keys(&self, new: Option<Arc<Oidc>>) -> Option<Arc<Oidc>> {
+        let old = self.reception.borrow().oidc.clone();
+        new.map(|new| old.filter(|old| old.settings() == new.settings()).unwrap_or(new))
     }
 
     /// Takes new tokens, secrets and certificates, each kind on its own: a broken file must not keep a revoked token alive.
@@ -263,11 +270,8 @@ impl Running {
             self.take(Configured::read(settings, options, &self.cache)?)
         };
         let oidc = |new: Option<OidcSettings>| {
-            // Replacing it forgets the provider's keys.
-            if self.reception.borrow().oidc.as_deref().map(Oidc::settings) != new.as_ref() {
-                self.reception
-                    .send_modify(|it| it.oidc = new.map(Oidc::new).map(Arc::new));
-            }
+            let new = self.with_known_keys(new.map(Oidc::new).map(Arc::new));
+            self.reception.send_modify(|it| it.oidc = new);
         };
         let renewed = [
             settings.oidc().map(oidc),

@@ -16,6 +16,7 @@ use treekeeper_core::access::claims::Claims;
 use treekeeper_core::model::printable;
 
 use crate::http::{Address, Authorities, Call, Client};
+use crate::progress::NOTE;
 
 /// How long the provider may take for one request.
 const REQUEST_MAX: Duration = Duration::from_secs(5);
@@ -99,6 +100,9 @@ impl Issuer {
                 .fetch()
                 .await
                 .map(|new| self.published.send_replace(Some(Arc::new(new))));
+            if let Err(error) = &fetched {
+                tracing::warn!(target: NOTE, "{error}");
+            }
             *attempt = Some((Instant::now(), fetched.err()));
         }
         let failure = attempt.as_ref().and_then(|(_, failure)| failure.clone());

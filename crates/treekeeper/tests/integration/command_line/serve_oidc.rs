@@ -117,7 +117,7 @@ fn keys_rotate_and_static_tokens_survive_the_provider() {
     let token: Value = serde_json::from_str(&token).expect("JSON");
     desk.treekeeper
         .file("tokens", token["line"].as_str().expect("a line"));
-    let (_daemon, address) = desk.serve(&["--tokens", "tokens"]);
+    let (mut daemon, address) = desk.serve(&["--tokens", "tokens"]);
     let status = |key: &Key| {
         std::thread::sleep(Duration::from_millis(50));
         verdict(&address, &key.sign(&provider.claims(&json!({}))))[..3].to_owned()
@@ -145,6 +145,11 @@ fn keys_rotate_and_static_tokens_survive_the_provider() {
         .filter(|(path, _)| path == "/keys")
         .count();
     assert!(fetches < 5, "unknown keys caused {fetches} fetches");
+
+    provider.state().is_down = true;
+    daemon.signal("-HUP");
+    daemon.line_with("Reloaded the configuration");
+    assert_eq!(status(&new), "200");
 }
 
 #[test]
@@ -220,6 +225,13 @@ fn a_configuration_that_would_admit_strangers_is_refused() {
             .to_owned()
     };
     let issuer = "https://login.example.com";
+    let inline = refusal(issuer, &format!("client_secret = 'canary'\n{RULE}"));
+    assert!(
+        inline.contains("may be a secret") && !inline.contains("canary"),
+        "{inline}"
+    );
+    treekeeper.configure(&section(&treekeeper, issuer, ""));
+    treekeeper.run(&["config", "check"]).expect(1);
     assert_snapshot!(refusal("http://login.example.com", RULE), @"error[TK1110]: serve.oidc.issuer: the URL must use https");
     assert_snapshot!(refusal(issuer, ""), @"error[TK1110]: [serve.oidc] has no rule, so nobody could sign in");
     assert_snapshot!(refusal(issuer, &RULE.replace("groups = 'ops'", "")), @"error[TK1110]: [[serve.oidc.rule]] number 1: it has no `claims`, so it would admit every account of the issuer");

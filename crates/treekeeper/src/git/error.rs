@@ -352,7 +352,7 @@ impl GitError {
                 format!("check the disk; the mirror is safe to delete: rm -r {path}")
             }
             GitError::RepositoryEmpty { .. } => {
-                "push a branch with tree files: git push origin main".to_owned()
+                "commit the files, and push them if this is a remote repository".to_owned()
             }
             GitError::NoDefaultBranch { available, .. } | GitError::BranchMissing { available, .. } => {
                 format!(

@@ -113,7 +113,7 @@ fn empty_detached_and_unborn_are_distinguished() {
     let repository = Repository::new();
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
     the repository PLACE/repository is empty: it has no branches
-    hint: push a branch with tree files: git push origin main
+    hint: commit the files, and push them if this is a remote repository
     ");
     repository.commit(&[("a.zk", "/a")]);
     assert_eq!(read(options(&repository)), "a.zk=/a");

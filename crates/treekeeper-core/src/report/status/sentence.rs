@@ -64,7 +64,7 @@ fn condition(cluster: &ClusterReading) -> String {
         .filter(|host| is_behind(host, cluster))
         .count()
     {
-        _ if hosts == 0 => format!("At {}, no hosts{missing}.", version.short()),
+        _ if hosts == 0 => format!("At version {} (no hosts online{missing}).", version.short()),
         0 => format!(
             "Converged: {hosts} of {hosts} hosts at {}{missing}.",
             version.short()

@@ -29,10 +29,10 @@ pub struct MonitorArgs {
     /// Check all hosts, not only this one
     #[arg(long)]
     cluster: bool,
-    /// Warn if a deploy takes longer than this
+    /// Warn if a deploy takes longer than this; a plain number is in seconds
     #[arg(short, long, value_name = "DURATION", default_value = "200", value_parser = duration::parse)]
     warning: Duration,
-    /// Report critical if a deploy takes longer than this
+    /// Report critical if a deploy takes longer than this; a plain number is in seconds
     #[arg(short = 'e', long, value_name = "DURATION", default_value = "600", value_parser = duration::parse)]
     critical: Duration,
     /// Use the Nagios plugin format: start with OK, WARNING or CRITICAL, and end with performance data

@@ -77,7 +77,7 @@ fn an_empty_repository() {
     let scene = Scene::new();
     assert_snapshot!(scene.refusal(&["sync"], 1), @r"
     error[TK1205]: the repository REPOSITORY is empty: it has no branches
-    hint: push a branch with tree files: git push origin main
+    hint: commit the files, and push them if this is a remote repository
     ");
 }
 

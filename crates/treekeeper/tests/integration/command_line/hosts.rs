@@ -62,7 +62,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     ");
     scene.said(&["sync"]);
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <second short>, no hosts.
+    At version <second short> (no hosts online).
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none
@@ -71,7 +71,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     ");
     scene.said(&["hosts", "drain", "web-1", "--end"]);
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <second short>, no hosts, 1 missing.
+    At version <second short> (no hosts online, 1 missing).
     version   <second>
     deployed  <second short> by MACHINE at TIME
     drift     none

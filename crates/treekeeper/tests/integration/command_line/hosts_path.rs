@@ -29,7 +29,7 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(scene.session.text("/hosts"), "10.0.0.1,10.0.0.2");
     assert!(scene.session.json("/web-hosts")["version"].is_string());
-    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At <first short>, no hosts.");
+    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At version <first short> (no hosts online).");
 }
 
 #[test]

@@ -236,7 +236,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <second short>, no hosts.
+    At version <second short> (no hosts online).
     version   <second>
     deployed  <second short> by MACHINE at TIME
     orphans   /b /d

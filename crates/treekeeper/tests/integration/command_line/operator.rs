@@ -39,7 +39,7 @@ fn a_stop_is_ended_by_resume() {
     assert_eq!(version(&scene), before);
     assert_eq!(stop_note(&scene), json!(null));
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <first short>, no hosts.
+    At version <first short> (no hosts online).
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none
@@ -118,7 +118,7 @@ fn resume_to_a_named_version() {
     ");
     assert_eq!(version(&scene), json!(other));
     assert_snapshot!(scene.printed(&["status"]), @"
-    At 012345678901, no hosts.
+    At version 012345678901 (no hosts online).
     version   HEX
     deployed  <first short> by MACHINE at TIME
               the version has since been changed manually

@@ -218,7 +218,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
       /old
     ");
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <first short>, no hosts, pinned by MACHINE since TIME.
+    At version <first short> (no hosts online), pinned by MACHINE since TIME.
     version   <first>
     deployed  <first short> by MACHINE at TIME
     pinned    at <first short> by MACHINE since TIME; `treekeeper unpin` lifts it

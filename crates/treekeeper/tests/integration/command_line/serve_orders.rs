@@ -110,7 +110,7 @@ fn people_without_zookeeper_ask_the_daemon() {
         .filter(|line| !line.starts_with("read at"))
         .collect();
     assert_snapshot!(shown.join("\n"), @"
-    At SHORT, no hosts.
+    At version SHORT (no hosts online).
     state     in-sync
     version   COMMIT
     deployed  SHORT

@@ -37,7 +37,7 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
         .with(&["--config", &config.display().to_string()])
         .with_environment("NOTIFY_SOCKET", &path.display().to_string());
     let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
-    let state = format!("STATUS=At {}, no hosts.", &commit[..12]);
+    let state = format!("STATUS=At version {} (no hosts online).", &commit[..12]);
     let lines = reported(&socket, &state);
     let place = |words: &str| lines.iter().position(|line| line.starts_with(words));
     assert!(place("READY=1").unwrap() < place(&state).unwrap(), "{lines:?}");

@@ -234,7 +234,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     ");
     scene.session.set("/hosts", br#"{"version":0}"#);
     assert_snapshot!(scene.printed(&["status"]), @r"
-    At 0, no hosts.
+    At version 0 (no hosts online).
     version   0
     lock      free
     ");

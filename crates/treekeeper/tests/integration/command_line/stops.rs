@@ -193,7 +193,7 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     scene.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
     assert_eq!(version(&scene), before);
     assert_snapshot!(scene.printed(&["status"]), @"
-    At <first short>, no hosts.
+    At version <first short> (no hosts online).
     version   <first>
     deployed  <first short> by MACHINE at TIME
     drift     none

@@ -52,10 +52,7 @@ pub(super) async fn begin(
 ) -> Response {
     let fields = form::fields(&body);
     // Blanks around it were copied with it.
-    let token = fields
-        .iter()
-        .find(|(name, _)| name == "token")
-        .map_or("", |(_, token)| token.trim());
+    let token = form::field(&fields, "token").unwrap_or_default().trim();
     if site
         .reception
         .borrow()
@@ -90,11 +87,7 @@ pub(super) fn next(fields: &[(String, String)]) -> &str {
         let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
         is_plain && next.starts_with('/') && !next.starts_with("//")
     };
-    let named = fields.iter().find(|(name, _)| name == "next");
-    named
-        .map(|(_, next)| next.as_str())
-        .filter(is_local)
-        .unwrap_or("/")
+    form::field(fields, "next").filter(is_local).unwrap_or("/")
 }
 
 /// Ends the session of a browser.

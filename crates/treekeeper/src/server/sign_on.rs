@@ -89,12 +89,7 @@ pub(super) async fn callback(
         form::fields(&query.unwrap_or_default()),
         Timestamp::now().as_second(),
     );
-    let field = |wanted: &str| {
-        fields
-            .iter()
-            .find(|(name, _)| name == wanted)
-            .map(|(_, value)| value.as_str())
-    };
+    let field = |name| form::field(&fields, name);
     let begun = site.oidc().and_then(|oidc| {
         let texts = browser::pending(&headers)
             .filter_map(|cookie| sessions::decrypt(&oidc.key(PENDING), cookie, now));

@@ -14,7 +14,6 @@ use treekeeper_core::operation::{Denial, Right};
 use treekeeper_core::plan::{self, BatchLimits, Change, Plan};
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::acl::saved_acl;
 use super::commit::accepts;
 use super::{Session, ZkError};
 
@@ -194,12 +193,15 @@ pub async fn read_acls(
     session: &Session,
     paths: &[ZnodePath],
 ) -> Result<BTreeMap<ZnodePath, acl::Acl>, ZkError> {
-    let answers = stream::iter(paths.iter().map(|path| acl_of(session, path))).buffered(IN_FLIGHT_MAX);
-    let readable = answers.try_filter_map(async |(path, found)| match found {
-        Found::Acls(acls) => Ok(Some((path.clone(), saved_acl(&acls)))),
-        Found::Absent | Found::Hidden => Ok(None),
-    });
-    readable.try_collect().await
+    let read = async |path: &ZnodePath| match session.acl_of(path).await {
+        Err(ZkError::Denied { .. }) => Ok(None),
+        found => Ok(found?.map(|(acl, _)| (path.clone(), acl))),
+    };
+    let answers = stream::iter(paths.iter().map(read)).buffered(IN_FLIGHT_MAX);
+    answers
+        .try_filter_map(async |found| Ok(found))
+        .try_collect()
+        .await
 }
 
 enum Found {

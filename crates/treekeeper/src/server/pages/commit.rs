@@ -27,8 +27,11 @@ impl Commit {
         }
     }
 
-    /// Reads the description of one commit from the mirror.
+    /// Reads the description of one commit from the mirror; an empty id stands for no commit.
     pub(super) async fn read(site: &Site, id: &str) -> Commit {
+        if id.is_empty() {
+            return Commit::default();
+        }
         Commit::new(id, &read(site, vec![id.to_owned()]).await)
     }
 

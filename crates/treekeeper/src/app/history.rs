@@ -22,9 +22,9 @@ use crate::zk::{self, Session, ZkError};
 /// # Errors
 /// NoAuth, a lost session.
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
-    let (recorded, stored) = tokio::try_join!(recorded(session), stored(session))?;
     // The history is readable even if the hosts are not.
-    let cluster = zk::read_cluster(session, Depth::Hosts).await.ok();
+    let cluster = async { Ok(zk::read_cluster(session, Depth::Hosts).await.ok()) };
+    let (recorded, stored, cluster) = tokio::try_join!(recorded(session), stored(session), cluster)?;
     let mut older: BTreeSet<u64> = stored
         .iter()
         .filter(|it| !it.is_data)

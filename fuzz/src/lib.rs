@@ -270,6 +270,7 @@ fn live_nodes(bytes: &[u8]) -> BTreeMap<String, LiveNode> {
 
 fn live_node(data: &[u8], ephemeral_owner: Option<i64>) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(0),
         czxid: Zxid(1),

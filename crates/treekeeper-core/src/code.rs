@@ -213,6 +213,12 @@ codes! {
     NO_BACKUP = "TK1020";
     /// A command of `[[before_sync]]` refused the plan.
     BEFORE_SYNC = "TK1021";
+    /// An ACL rule exceeds what the machine allows.
+    ACL_RULE = "TK1022";
+    /// An ACL would lock treekeeper out.
+    ACL_LOCKOUT = "TK1023";
+    /// Anyone could read decrypted data.
+    WORLD_READABLE = "TK1024";
     /// Whether it was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.
@@ -282,6 +288,10 @@ codes! {
     /// No tree file can hold a part of what was to be exported.
     EXPORT_INCOMPLETE = "TK1138";
     SERVER_SETUP = "TK1139";
+    /// An encrypted file cannot be decrypted.
+    NOT_DECRYPTED = "TK1140";
+    /// An encrypted file cannot become what the commit wants.
+    ENCRYPTED_FILE = "TK1141";
     /// Some drift could not be written into the working copy.
     CAPTURE_INCOMPLETE = "TK1150";
     /// The working directory is not in a clone.
@@ -330,6 +340,8 @@ codes! {
     REPEATED_KEY = "TK1360";
     /// A warning: a file of git or of a desktop in a mount.
     STRAY_FILE = "TK1361";
+    /// An encrypted file was not decrypted.
+    NOT_COMPARED = "TK1362";
     /// A document that names a profile, in a mount without `profiles`.
     NO_PROFILES = "TK1370";
     /// YAML aliases that expand to too much, or without end.

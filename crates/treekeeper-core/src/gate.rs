@@ -14,6 +14,7 @@ use crate::model::cluster::{
 use crate::model::protect::{Glob, ProtectedBy, Protection};
 use crate::model::remedy::{Lift, Remedy};
 use crate::model::{ClusterVersion, DataVersion, Grants, Intent, Revision, ZnodePath, printable, utc};
+use crate::plan::acls::AclFault;
 use crate::plan::{Nested, OverBudget, Unnamed};
 
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
@@ -142,6 +143,9 @@ pub enum Blocker {
     /// A daemon cannot back up what the plan overwrites.
     #[error("the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}", if *znodes == 1 { "" } else { "s" })]
     NoBackup { znodes: usize, why: String },
+    /// ACLs are refused; so many more znodes have a fault of the same kind.
+    #[error("{fault}{}", likewise(*more))]
+    Acl { fault: AclFault, more: usize },
     /// A command of `[[before_sync]]` did not succeed.
     #[error("the [[before_sync]] command {program} {how}")]
     Vetoed {
@@ -151,6 +155,13 @@ pub enum Blocker {
         /// The end of what it printed, safe to print.
         output: Vec<String>,
     },
+}
+
+fn likewise(more: usize) -> String {
+    match more {
+        0 => String::new(),
+        more => format!(" (and {more} more like it)"),
+    }
 }
 
 fn others(more: usize) -> String {
@@ -204,6 +215,7 @@ impl Blocker {
             Blocker::NotTakenOver(_) => Code::NOT_TAKEN_OVER,
             Blocker::Drift(_) => Code::DRIFT,
             Blocker::NoBackup { .. } => Code::NO_BACKUP,
+            Blocker::Acl { fault, .. } => fault.code(),
             Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
@@ -240,6 +252,7 @@ impl Blocker {
             Blocker::NotTakenOver(unnamed) => Lift::FirstSync(unnamed.roots.clone()),
             Blocker::Drift(_) => Lift::Drift,
             Blocker::NoBackup { .. } => Lift::Backup,
+            Blocker::Acl { fault, .. } => fault.lift(),
             Blocker::Vetoed { .. } => Lift::Veto,
         }
         .into()

@@ -3,6 +3,7 @@
 //! [`run`] runs one seed: the same seed is always the same run. [`checker`] checks what happens; it shares no
 //! code with the planner, the gates or the parser.
 
+pub mod acl_phase;
 pub mod actors;
 pub mod checker;
 pub mod commit;

@@ -148,6 +148,7 @@ pub fn found(result: MultiResult) -> Found {
 
 fn stat_of(stat: &memkeeper::database::Stat) -> Stat {
     Stat {
+        acl_version: stat.aversion,
         version: stat.version,
         czxid: stat.czxid,
         mzxid: stat.mzxid,
@@ -159,7 +160,7 @@ fn stat_of(stat: &memkeeper::database::Stat) -> Stat {
     }
 }
 
-fn op_fault(code: ErrorCode) -> OpFault {
+pub fn op_fault(code: ErrorCode) -> OpFault {
     match code {
         ErrorCode::NoNode => OpFault::NoNode,
         ErrorCode::NodeExists => OpFault::NodeExists,

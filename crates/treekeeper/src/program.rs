@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, ChildStderr, Command};
+use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 
 /// What a program gets of our environment; other variables may hold secrets.
 const PASSED: [&str; 7] = ["PATH", "HOME", "USER", "LOGNAME", "LANG", "TZ", "TMPDIR"];
@@ -33,6 +33,8 @@ pub enum ProgramError {
     },
     #[error("timed out after {} s", .0.as_secs())]
     TooLong(Duration),
+    #[error("wrote more than {0} bytes")]
+    TooMuch(usize),
 }
 
 /// Runs a program and its arguments with this standard input, up to `timeout`; then it ends with all that it has started.
@@ -40,7 +42,7 @@ pub enum ProgramError {
 /// # Errors
 /// Whatever is not a success. No program at all is one.
 pub async fn run(words: &[String], input: &[u8], timeout: Duration) -> Result<(), ProgramError> {
-    run_with(words, input, timeout, |_| Ok(Stdio::null())).await
+    run_with(words, input, timeout, Output::Dropped).await.map(drop)
 }
 
 /// Runs a program like [`run`], and keeps its standard output together with its errors.
@@ -52,53 +54,104 @@ pub async fn run_keeping_output(
     input: &[u8],
     timeout: Duration,
 ) -> Result<(), ProgramError> {
-    run_with(words, input, timeout, |errors| Ok(errors.try_clone()?.into())).await
+    run_with(words, input, timeout, Output::WithErrors)
+        .await
+        .map(drop)
+}
+
+/// Runs a program like [`run`], with these variables besides, and returns its standard output.
+///
+/// # Errors
+/// See [`run`]; also more output than `bytes_max`. The errors of a program that has written any output are dropped.
+pub async fn filter(
+    words: &[String],
+    input: &[u8],
+    timeout: Duration,
+    (variables, bytes_max): (&[String], usize),
+) -> Result<Vec<u8>, ProgramError> {
+    run_with(words, input, timeout, Output::Returned { variables, bytes_max }).await
+}
+
+/// What becomes of a program's standard output.
+#[derive(Clone, Copy)]
+enum Output<'a> {
+    Dropped,
+    WithErrors,
+    Returned {
+        variables: &'a [String],
+        bytes_max: usize,
+    },
 }
 
 async fn run_with(
     words: &[String],
     input: &[u8],
     timeout: Duration,
-    stdout: fn(&io::PipeWriter) -> io::Result<Stdio>,
-) -> Result<(), ProgramError> {
+    output: Output<'_>,
+) -> Result<Vec<u8>, ProgramError> {
     let Some((program, arguments)) = words.split_first() else {
-        return Ok(());
+        return Ok(Vec::new());
     };
-    let passed = PASSED
-        .iter()
-        .filter_map(|name| Some((*name, std::env::var_os(name)?)));
+    let (variables, bytes_max) = match output {
+        Output::Returned { variables, bytes_max } => (variables, bytes_max),
+        Output::Dropped | Output::WithErrors => (&[][..], 0),
+    };
+    let passed = PASSED.into_iter().chain(variables.iter().map(String::as_str));
+    let passed = passed.filter_map(|name| Some((name, std::env::var_os(name)?)));
     let (errors, stderr) = io::pipe().map_err(ProgramError::NotStarted)?;
     let errors = ChildStderr::from_std(OwnedFd::from(errors).into()).map_err(ProgramError::NotStarted)?;
-    let child = Command::new(program)
+    let stdout = match output {
+        Output::Dropped => Stdio::null(),
+        Output::WithErrors => stderr.try_clone().map_err(ProgramError::NotStarted)?.into(),
+        Output::Returned { .. } => Stdio::piped(),
+    };
+    let mut child = Command::new(program)
         .args(arguments)
         .env_clear()
         .envs(passed)
         .process_group(0)
         .kill_on_drop(true)
         .stdin(Stdio::piped())
-        .stdout(stdout(&stderr).map_err(ProgramError::NotStarted)?)
+        .stdout(stdout)
         .stderr(stderr)
         .spawn()
         .map_err(ProgramError::NotStarted)?;
     let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-    match tokio::time::timeout(timeout, end_of(child, input, errors)).await {
-        Ok(Ok((status, _))) if status.success() => Ok(()),
-        Ok(Ok((status, errors))) => Err(ProgramError::Failed {
-            status,
-            last_line: String::from_utf8_lossy(&errors)
-                .lines()
-                .next_back()
-                .unwrap_or_default()
-                .to_owned(),
-            output: String::from_utf8_lossy(&errors).into_owned(),
-        }),
-        Ok(Err(error)) => Err(ProgramError::Lost(error)),
-        Err(_) => {
+    let written = read_output(child.stdout.take(), bytes_max);
+    let ended = async { end_of(child, input, errors).await.map_err(ProgramError::Lost) };
+    let ended = tokio::time::timeout(timeout, async { tokio::try_join!(ended, written) }).await;
+    match ended.unwrap_or(Err(ProgramError::TooLong(timeout))) {
+        Ok(((status, _), written)) if status.success() => Ok(written),
+        Ok(((status, errors), written)) => {
+            let output = String::from_utf8_lossy(if written.is_empty() { &errors } else { &[] });
+            Err(ProgramError::Failed {
+                status,
+                last_line: output.lines().next_back().unwrap_or_default().to_owned(),
+                output: output.into_owned(),
+            })
+        }
+        Err(error) => {
             if let Some(group) = group {
                 let _ = kill_process_group(group, Signal::KILL);
             }
-            Err(ProgramError::TooLong(timeout))
+            Err(error)
         }
+    }
+}
+
+async fn read_output(stdout: Option<ChildStdout>, bytes_max: usize) -> Result<Vec<u8>, ProgramError> {
+    let mut written = Vec::new();
+    if let Some(stdout) = stdout {
+        let mut limited = stdout.take(bytes_max as u64 + 1);
+        limited
+            .read_to_end(&mut written)
+            .await
+            .map_err(ProgramError::Lost)?;
+    }
+    if written.len() > bytes_max {
+        Err(ProgramError::TooMuch(bytes_max))
+    } else {
+        Ok(written)
     }
 }
 

@@ -30,6 +30,9 @@ pub enum Reason {
     /// The live data break a validation rule.
     #[error("{0}")]
     Invalid(String),
+    /// Its data would be written in the clear.
+    #[error("it holds decrypted data: edit the encrypted file instead")]
+    Encrypted,
     /// No edit of the files has this result.
     #[error("{0}")]
     Inexpressible(String),
@@ -41,6 +44,7 @@ impl Reason {
         match self {
             Reason::Conflict => "conflict",
             Reason::Invalid(_) => "invalid",
+            Reason::Encrypted => "encrypted",
             Reason::Inexpressible(_) => "inexpressible",
         }
     }

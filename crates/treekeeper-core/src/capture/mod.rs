@@ -16,6 +16,7 @@ mod working_copy;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 pub use editor::{Drifted, Reason};
 pub use secrets::{files_with_secrets, is_secret_file};
@@ -54,9 +55,18 @@ pub fn capture(
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
 ) -> Result<Capture, Vec<Diagnostic>> {
     let before = copy.evaluate(&copy.files)?;
-    let mut wanted: Vec<&Drifted> = drift.iter().collect();
+    // A new child would turn an encrypted file into a directory.
+    let is_secret = |it: &&Drifted| {
+        iter::successors(Some(it.path.clone()), ZnodePath::parent)
+            .take(2)
+            .any(|path| copy.secret.has(&path))
+    };
+    let (secret, mut wanted): (Vec<&Drifted>, Vec<&Drifted>) = drift.iter().partition(is_secret);
     sort(&mut wanted);
-    let mut invalid = BTreeMap::new();
+    let mut invalid: BTreeMap<_, _> = secret
+        .iter()
+        .map(|it| (it.path.clone(), Reason::Encrypted))
+        .collect();
     // Each round but the last leaves out at least one more znode.
     loop {
         let mut search = Search {

@@ -15,6 +15,8 @@ pub(super) type Znodes = BTreeMap<ZnodePath, SharedBytes>;
 /// Everything of a clone that a sync would read; files are named as a mount's `from` is.
 #[derive(Clone, Debug, Default)]
 pub struct WorkingCopy {
+    /// The znodes that are never captured, since they hold decrypted data.
+    pub secret: crate::model::SecretPaths,
     /// Tree files, the files that their values name, and mounted files.
     pub files: BTreeMap<String, SharedBytes>,
     /// What else is below the mounts: ignored files, and anything but regular files.

@@ -129,6 +129,7 @@ pub enum Delivery {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stat {
     pub version: i32,
+    pub acl_version: i32,
     /// The transaction that created it.
     pub czxid: i64,
     /// The transaction that last set its data.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::{Heard, Multi};
 use crate::model::Zxid;
 use crate::operation::{CommitAnswer, Commitment};
+use crate::plan::acls::SetAcl;
 
 /// Sends the transactions of a commitment: the first alone, then up to the commitment's limit at once.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub struct Pipeline {
     /// The first failure, which decides the result: later transactions are chained to fail after it.
     end: Option<CommitAnswer>,
     is_halted: bool,
+    /// Whether the ACL calls after the last transaction that was sent are still to be made.
+    owes_calls: bool,
     last_zxid: Option<Zxid>,
 }
 
@@ -35,6 +38,7 @@ impl Pipeline {
             window: 1,
             end: None,
             is_halted: false,
+            owes_calls: false,
             last_zxid: None,
         }
     }
@@ -44,7 +48,7 @@ impl Pipeline {
         let in_flight = self.next - self.answered;
         let is_over =
             self.is_halted || self.end.is_some() || self.next == self.commitment.transactions().len();
-        if is_over || in_flight >= self.window {
+        if is_over || self.owes_calls || in_flight >= self.window {
             return None;
         }
         debug_assert!(
@@ -55,8 +59,35 @@ impl Pipeline {
             self.answered > 0 || self.next == 0,
             "nothing follows the first transaction before its answer"
         );
+        self.owes_calls = !self.commitment.acl_calls(self.next).is_empty();
         self.next += 1;
         Some(Multi::planned(Arc::clone(&self.commitment), self.next - 1))
+    }
+
+    /// Returns the ACL calls to make now, if any: the transaction before them has just been confirmed.
+    pub fn acl_calls(&self) -> Option<&[SetAcl]> {
+        let is_due = self.owes_calls && !self.is_waiting() && !self.is_halted && self.end.is_none();
+        is_due.then(|| self.commitment.acl_calls(self.next - 1))
+    }
+
+    /// Takes the replies to those calls, in order.
+    pub fn heard_acls(&mut self, replies: Vec<Heard>) {
+        self.owes_calls = false;
+        for (call, heard) in self.commitment.acl_calls(self.next - 1).iter().zip(replies) {
+            match heard {
+                Heard::Done => {}
+                Heard::Refused(_, cause) => {
+                    self.end.get_or_insert(CommitAnswer::AclRejected {
+                        transactions: self.answered,
+                        path: call.path.clone(),
+                        cause,
+                    });
+                }
+                // It may still be on its way, which only a barrier rules out.
+                Heard::Lost(reason) => self.end = Some(CommitAnswer::Unknown(reason)),
+                heard => self.end = Some(CommitAnswer::Unknown(format!("{heard:?}"))),
+            }
+        }
     }
 
     /// Stops sending.

@@ -134,12 +134,7 @@ pub fn join_chunks(files: &[ChunkedFile], rules: &Rules) -> Option<Evaluated> {
     let limits = &rules.layer_limits;
     let steps = |file: &ChunkedFile| file.chunks.iter().map(|chunk| chunk.steps).sum();
     (znodes <= limits.znodes && name_bytes <= limits.child_names_bytes).then(|| Evaluated {
-        desired: DesiredTree {
-            tree,
-            roots: Arc::new(roots),
-            mounted: Vec::new(),
-            ownership: Default::default(),
-        },
+        desired: DesiredTree::new(tree, Arc::new(roots)),
         steps: files.iter().map(steps).collect(),
     })
 }

@@ -42,12 +42,7 @@ pub(super) fn finish(
         });
         let live_parents = finisher.live_parents.iter().map(|id| tree.path(*id)).collect();
         Ok(Graft {
-            desired: DesiredTree {
-                tree,
-                roots: Arc::new(roots),
-                mounted: Vec::new(),
-                ownership: Default::default(),
-            },
+            desired: DesiredTree::new(tree, Arc::new(roots)),
             live_parents,
         })
     } else {

@@ -5,6 +5,7 @@
 
 mod chunks;
 mod draft;
+mod encrypted_files;
 mod finish;
 mod ignored;
 mod index;
@@ -17,6 +18,7 @@ mod refusal;
 #[cfg(test)]
 mod tests;
 pub mod validation;
+mod vault;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ use crate::code::Code;
 use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
+pub use encrypted_files::{Destination, EncryptedFiles};
 pub use ignored::ignored_znodes;
 pub use index::{Index, IndexedFile, Revised};
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
@@ -37,6 +40,7 @@ pub use mounts::{
     Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, patch, refused, select,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
+pub use vault::{Decrypt, Vault};
 
 /// How big the trees of all files together may be.
 ///

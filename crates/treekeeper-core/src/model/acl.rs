@@ -1,4 +1,9 @@
-//! Access control lists, as backups keep them and `restore` puts them back.
+//! Access control lists: what they grant, how they compare, and how they are shown without the hashes of digests.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::printable;
 
 /// The permission to read.
 pub const READ: i32 = 1;
@@ -11,7 +16,24 @@ pub const DELETE: i32 = 8;
 /// The permission to set the ACL.
 pub const ADMIN: i32 = 16;
 /// Every permission.
-const ALL: i32 = 31;
+pub const ALL: i32 = 31;
+/// The permissions, as `zkCli.sh` writes them.
+const LETTERS: [(char, i32); 5] = [
+    ('c', CREATE),
+    ('d', DELETE),
+    ('r', READ),
+    ('w', WRITE),
+    ('a', ADMIN),
+];
+/// What a server shows in place of a digest's hash to a client without ADMIN.
+const MASKED_HASH: &str = ":x";
+
+/// Who an entry is for.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Identity {
+    pub scheme: String,
+    pub id: String,
+}
 
 /// One entry of an ACL.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,10 +48,129 @@ pub struct AclEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl(pub Vec<AclEntry>);
 
+/// Returns the permissions that letters such as `cdrwa` stand for.
+pub fn permissions(letters: &str) -> Option<i32> {
+    let bit = |letter| {
+        LETTERS
+            .iter()
+            .find(|(known, _)| *known == letter)
+            .map(|(_, bit)| *bit)
+    };
+    letters
+        .chars()
+        .try_fold(0, |sum, letter| Some(sum | bit(letter)?))
+}
+
+/// Returns permissions as letters.
+pub fn letters(permissions: i32) -> String {
+    let all = LETTERS.iter().filter(|(_, bit)| permissions & bit != 0);
+    all.map(|(letter, _)| *letter).collect()
+}
+
+impl Identity {
+    /// Returns the identity with this scheme and id.
+    pub fn new(scheme: &str, id: &str) -> Identity {
+        Identity {
+            scheme: scheme.to_owned(),
+            id: id.to_owned(),
+        }
+    }
+
+    /// Returns the identity that every client has.
+    pub fn anyone() -> Identity {
+        Identity::new("world", "anyone")
+    }
+
+    /// Parses `SCHEME:ID`.
+    ///
+    /// # Errors
+    /// What is wrong, without the text: it may hold a password.
+    pub fn parse(text: &str) -> Result<Identity, &'static str> {
+        let parts = text.split_once(':');
+        let parts = parts.filter(|(scheme, id)| !scheme.is_empty() && !id.is_empty());
+        let (scheme, id) = parts.ok_or("it must be SCHEME:ID, such as sasl:solr")?;
+        // ZooKeeper accepts any text as a hash, also a password or the masked form, and then nobody matches.
+        let is_hash = |hash: &str| {
+            let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+            matches!(hash.len(), 28 | 44 | 88) && hash.ends_with('=') && hash.bytes().all(is_base64)
+        };
+        match scheme {
+            _ if text.contains(char::is_control) || text != text.trim() => {
+                Err("it must be one line without padding")
+            }
+            "world" if id != "anyone" => Err("the id for world must be anyone"),
+            "auth" => Err("the scheme auth names nobody in particular"),
+            "digest" if !id.split_once(':').is_some_and(|(_, hash)| is_hash(hash)) => {
+                Err("a digest must be digest:USER:HASH, with the Base64 hash and not the password")
+            }
+            _ => Ok(Identity::new(scheme, id)),
+        }
+    }
+
+    /// Returns the identity that a [label](Identity::label) stands for; a digest has its hash masked.
+    pub fn of_label(label: &str) -> Identity {
+        match label.split_once(':').unwrap_or((label, "")) {
+            ("digest", user) => Identity::new("digest", &format!("{user}{MASKED_HASH}")),
+            (scheme, id) => Identity::new(scheme, id),
+        }
+    }
+
+    /// Returns `SCHEME:ID` without the hash of a digest; it is not escaped for a terminal.
+    pub fn label(&self) -> String {
+        format!("{}:{}", self.scheme, self.name())
+    }
+
+    /// Returns the id without the hash of a digest.
+    pub fn name(&self) -> &str {
+        match self.scheme.as_str() {
+            "digest" => self.id.split(':').next().unwrap_or_default(),
+            _ => &self.id,
+        }
+    }
+
+    /// Returns whether an entry for `other` applies to a client with this identity.
+    ///
+    /// Digests are compared by user alone where a hash is masked, or was made by another algorithm.
+    fn is_meant_by(&self, other: &Identity) -> bool {
+        match self.scheme.as_str() {
+            scheme if scheme != other.scheme => false,
+            "digest" if self.id.len() != other.id.len() => self.name() == other.name(),
+            "ip" => is_in_network(&self.id, &other.id).unwrap_or(self.id == other.id),
+            _ => self.id == other.id,
+        }
+    }
+}
+
+impl fmt::Debug for Identity {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.label())
+    }
+}
+
+/// Returns whether `address` is in `network`, which is an address or `ADDRESS/BITS`; `None` if either is malformed.
+pub fn is_in_network(address: &str, network: &str) -> Option<bool> {
+    use core::net::IpAddr;
+    let (base, bits) = network.split_once('/').unwrap_or((network, "128"));
+    let bits: u32 = bits.parse().ok()?;
+    let common = match (address.parse().ok()?, base.parse().ok()?) {
+        (IpAddr::V4(left), IpAddr::V4(right)) => {
+            (u128::from(left.to_bits() ^ right.to_bits()) << 96).leading_zeros()
+        }
+        (IpAddr::V6(left), IpAddr::V6(right)) => (left.to_bits() ^ right.to_bits()).leading_zeros(),
+        _ => return Some(false),
+    };
+    Some(common >= bits.min(128))
+}
+
 impl AclEntry {
+    /// Returns who it is for.
+    pub fn identity(&self) -> Identity {
+        Identity::new(&self.scheme, &self.id)
+    }
+
     /// Returns whether the server replaced the hash of a digest, as it does for clients without ADMIN.
     fn is_masked(&self) -> bool {
-        self.scheme == "digest" && self.id.ends_with(":x")
+        self.scheme == "digest" && self.id.ends_with(MASKED_HASH)
     }
 
     /// Returns the entry for whoever creates the znode.
@@ -43,6 +184,70 @@ impl AclEntry {
 }
 
 impl Acl {
+    /// Returns the ACL with one entry for each identity that is granted anything, in a fixed order.
+    pub fn of_grants(grants: impl IntoIterator<Item = (Identity, i32)>) -> Acl {
+        let mut all: BTreeMap<Identity, i32> = BTreeMap::new();
+        for (identity, permissions) in grants.into_iter().filter(|(_, it)| *it != 0) {
+            *all.entry(identity).or_default() |= permissions;
+        }
+        let entry = |(Identity { scheme, id }, permissions)| AclEntry {
+            scheme,
+            id,
+            permissions,
+        };
+        Acl(all.into_iter().map(entry).collect())
+    }
+
+    /// Returns its entries as pairs.
+    pub fn grants(&self) -> impl Iterator<Item = (Identity, i32)> {
+        self.0.iter().map(|entry| (entry.identity(), entry.permissions))
+    }
+
+    /// Returns whether both grant the same; if either is masked, digests are compared by user.
+    pub fn is_same_as(&self, other: &Acl) -> bool {
+        let is_masked = self.is_masked() || other.is_masked();
+        let plain = |acl: &Acl| {
+            Acl::of_grants(acl.grants().map(|(identity, permissions)| match is_masked {
+                true => (Identity::of_label(&identity.label()), permissions),
+                false => (identity, permissions),
+            }))
+        };
+        self == other || plain(self) == plain(other)
+    }
+
+    /// Returns the permissions of a client with these identities.
+    pub fn granted_to(&self, identities: &[Identity]) -> i32 {
+        if identities.iter().any(|it| it.scheme == "super") {
+            return ALL;
+        }
+        let applies =
+            |entry: &Identity| entry.scheme == "world" || identities.iter().any(|it| it.is_meant_by(entry));
+        let ours = self.grants().filter(|(entry, _)| applies(entry));
+        ours.fold(0, |sum, (_, permissions)| sum | permissions)
+    }
+
+    /// Returns the ACL that grants only what both do.
+    pub fn shared_with(&self, other: &Acl) -> Acl {
+        let granted = |acl: &Acl, identity: &Identity| {
+            let own = acl
+                .grants()
+                .filter(|(it, _)| it == identity || it.scheme == "world");
+            own.fold(0, |sum, (_, permissions)| sum | permissions)
+        };
+        Acl::of_grants(self.grants().chain(other.grants()).map(|(identity, _)| {
+            let both = granted(self, &identity) & granted(other, &identity);
+            (identity, both)
+        }))
+    }
+
+    /// Returns its entries as `digest:solr:r`, sorted and safe to print.
+    pub fn labels(&self) -> Vec<String> {
+        let label = |(identity, permissions): (Identity, i32)| {
+            format!("{}:{}", printable(&identity.label()), letters(permissions))
+        };
+        Acl::of_grants(self.grants()).grants().map(label).collect()
+    }
+
     /// Returns the permissions that an anonymous client has, or can give itself.
     pub fn of_anyone(&self) -> i32 {
         let is_anyone =
@@ -92,5 +297,75 @@ impl Acl {
                 .fold(0, |sum, it| sum | it.permissions);
             entry.permissions & !granted == 0
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn acl(entries: &str) -> Acl {
+        let entry = |text: &str| {
+            let ((scheme, id), letters) = text
+                .rsplit_once(':')
+                .map(|(who, it)| (who.split_once(':').unwrap(), it))
+                .unwrap();
+            AclEntry {
+                scheme: scheme.to_owned(),
+                id: id.to_owned(),
+                permissions: permissions(letters).unwrap(),
+            }
+        };
+        Acl(entries.split(' ').map(entry).collect())
+    }
+
+    #[test]
+    fn networks_hold_their_addresses() {
+        for (address, network, expected) in [
+            ("127.0.0.1", "127.0.0.1", Some(true)),
+            ("10.1.2.3", "10.0.0.0/8", Some(true)),
+            ("11.1.2.3", "10.0.0.0/8", Some(false)),
+            ("10.1.2.3", "10.1.2.4/31", Some(false)),
+            ("::1", "::1", Some(true)),
+            ("127.0.0.1", "::1", Some(false)),
+            ("127.0.0.1", "what is this", None),
+        ] {
+            assert_eq!(
+                is_in_network(address, network),
+                expected,
+                "{address} in {network}"
+            );
+        }
+    }
+
+    #[test]
+    fn acls_are_compared_by_what_they_grant() {
+        assert!(acl("sasl:a:r sasl:b:w sasl:a:w").is_same_as(&acl("sasl:b:w sasl:a:rw")));
+        assert!(acl("digest:a:x:r").is_same_as(&acl("digest:a:hash=:r")));
+        assert!(!acl("digest:a:else=:r").is_same_as(&acl("digest:a:hash=:r")));
+        assert!(!acl("sasl:a:r").is_same_as(&acl("sasl:a:rw")));
+    }
+
+    #[test]
+    fn what_two_acls_share_counts_what_anyone_has() {
+        let shared = acl("world:anyone:r sasl:old:rw").shared_with(&acl("sasl:new:rw sasl:old:w"));
+        assert_eq!(shared.labels(), ["sasl:new:r", "sasl:old:w"]);
+    }
+
+    #[test]
+    fn a_digest_needs_a_hash() {
+        for wrong in [
+            "digest:solr:password",
+            "digest:solr:x",
+            "digest:solr",
+            "auth:me",
+            "world:all",
+            "solr",
+            "sasl:",
+        ] {
+            assert!(Identity::parse(wrong).is_err(), "{wrong}");
+        }
+        let identity = Identity::parse("digest:solr:qUqP5cyxm6YcTAhz05Hph5gvu9M=").unwrap();
+        assert_eq!(format!("{identity:?}"), "digest:solr");
     }
 }

@@ -74,6 +74,25 @@ pub struct Original {
     pub data: SharedBytes,
     pub acl: Acl,
     pub is_deleted: bool,
+    pub replaced: Replaced,
+}
+
+/// What an operation replaced of a znode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Replaced {
+    #[default]
+    Data,
+    /// The data are not saved: a copy would stay readable through the ACL that was replaced.
+    Acl,
+    Both,
+}
+
+impl Replaced {
+    /// Returns whether the ACL was left alone.
+    pub fn is_data(&self) -> bool {
+        *self == Replaced::Data
+    }
 }
 
 /// A part to be written.
@@ -93,6 +112,8 @@ pub struct Located {
     pub offset: usize,
     pub bytes: usize,
     pub deleted: bool,
+    #[serde(default, skip_serializing_if = "Replaced::is_data")]
+    pub replaced: Replaced,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -120,6 +141,7 @@ pub fn lay_out(number: u64, first: usize, originals: &[Original], part_bytes: us
                 offset: start % part_bytes,
                 bytes: original.data.len(),
                 deleted: original.is_deleted,
+                replaced: original.replaced,
             });
             stream.extend_from_slice(&original.data);
         }
@@ -220,6 +242,7 @@ mod tests {
 
     fn original(place: usize, data: Vec<u8>, reader: u8) -> Original {
         Original {
+            replaced: Replaced::Data,
             path: ZnodePath::root().join(&format!("n{place}")),
             data: data.into(),
             acl: Acl(vec![AclEntry {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ChunkBuilder, NodeId, Ownership, SharedBytes, Tree, ZnodePath};
+use super::acl_rules::AclRule;
+use super::{ChunkBuilder, Encrypted, NodeId, Ownership, SharedBytes, Tree, ZnodePath};
 
 /// What treekeeper may do at a top-level node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -38,6 +39,9 @@ pub struct DesiredTree {
     pub mounted: Vec<Mounted>,
     /// What belongs to applications, whatever `tree` has there.
     pub ownership: Ownership,
+    pub acl_rules: Arc<[AclRule]>,
+    /// The znodes whose data come from encrypted files.
+    pub encrypted: Arc<BTreeMap<ZnodePath, Encrypted>>,
 }
 
 /// A subtree that is made of files as they are.
@@ -54,6 +58,34 @@ pub struct Mounted {
 const COPIED_BYTES_MAX: usize = 64 << 20;
 
 impl DesiredTree {
+    /// Returns the tree that tree files alone define.
+    pub fn new(tree: Tree<DesiredNode>, roots: Arc<BTreeMap<Box<str>, RootScope>>) -> DesiredTree {
+        DesiredTree {
+            tree,
+            roots,
+            mounted: Vec::new(),
+            ownership: Ownership::default(),
+            acl_rules: Arc::default(),
+            encrypted: Arc::default(),
+        }
+    }
+
+    /// Returns the tree without any plaintext.
+    pub fn sealed(&self) -> DesiredTree {
+        let mut sealed = self.clone();
+        for (path, encrypted) in &*self.encrypted {
+            if let Some(id) = sealed.tree.find(path) {
+                sealed.tree.content_mut(id).data = encrypted.sealed.clone();
+            }
+        }
+        sealed
+    }
+
+    /// Returns whether every encrypted file was decrypted.
+    pub fn is_decrypted(&self) -> bool {
+        self.encrypted.values().all(|it| it.plaintext.fault().is_none())
+    }
+
     /// Prepares a tree to be kept after `older`: equal top-level znodes are shared with it, and the others get buffers of
     /// their own, since each may outlive all else that was read with it.
     pub fn follow(&mut self, older: &DesiredTree) {
@@ -142,12 +174,10 @@ mod tests {
         let read = |text: &str| {
             let all = SharedBytes::from(text.as_bytes());
             let nodes = [all.part(0, 1), all.part(1, 9)].map(|data| DesiredNode { data });
-            DesiredTree {
-                ownership: Default::default(),
-                tree: Tree::of_children(DesiredNode::default(), &[("a", 0), ("b", 0)], nodes).unwrap(),
-                roots: Arc::default(),
-                mounted: Vec::new(),
-            }
+            DesiredTree::new(
+                Tree::of_children(DesiredNode::default(), &[("a", 0), ("b", 0)], nodes).unwrap(),
+                Arc::default(),
+            )
         };
         let (old, mut new) = (read("1the same"), read("2the same"));
         new.follow(&old);

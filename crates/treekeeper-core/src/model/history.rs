@@ -74,6 +74,9 @@ pub struct Entry {
     pub changed: usize,
     /// How many it deleted.
     pub deleted: usize,
+    /// How many ACLs it changed.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub acls: usize,
     /// The digest of the plan that would undo it (`plan::digest`); none if the plan was applied in parts.
     #[serde(default)]
     pub inverse: Option<String>,
@@ -260,6 +263,7 @@ mod tests {
     #[test]
     fn durations_never_mix_two_clocks() {
         let mut entry = Entry {
+            acls: 0,
             interrupted: Default::default(),
             from_converged_ms: None,
             saved: Default::default(),

@@ -9,6 +9,8 @@ pub struct LiveNode {
     pub data: SharedBytes,
     /// Data version when read.
     pub version: DataVersion,
+    /// ACL version when read; no watch reports that it has changed.
+    pub acl_version: i32,
     /// The transaction that created it.
     pub czxid: Zxid,
     /// The transaction that last changed its data.
@@ -25,6 +27,7 @@ impl LiveNode {
         LiveNode {
             data: SharedBytes::default(),
             version: DataVersion(-1),
+            acl_version: 0,
             czxid: Zxid(0),
             mzxid: Zxid(0),
             mtime_ms: 0,

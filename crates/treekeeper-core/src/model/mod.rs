@@ -3,6 +3,7 @@
 //! Floor 0. Nothing here decides anything; no room above is imported.
 
 pub mod acl;
+pub mod acl_rules;
 pub mod audit;
 pub mod backup;
 mod choices;
@@ -10,6 +11,7 @@ pub mod cluster;
 mod codec;
 mod data;
 mod desired;
+mod encrypted;
 pub mod file_path;
 pub mod history;
 mod intent;
@@ -45,13 +47,14 @@ pub(crate) use codec::json;
 pub use codec::{EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, json_value, write_json};
 pub use data::{NodeData, Properties};
 pub use desired::{DesiredNode, DesiredTree, Mounted, RootScope};
+pub use encrypted::{Encrypted, Plaintext, SecretPaths};
 pub use intent::{Grants, Intent};
 pub use keyed_hash::{HashKey, hmac};
 pub use layers::Layers;
 pub use listed::listed;
 pub use live::{LiveNode, LiveTree};
 pub(crate) use mount::RUN_TIME_ROOTS;
-pub use mount::{Layout, Mount, NODE_DATA_FILE, Separator, run_time_root};
+pub use mount::{FilePattern, Layout, Mount, NODE_DATA_FILE, Separator, run_time_root};
 pub use outline::{of_outline, to_outline};
 pub use ownership::{Lookup, Ownership, OwnershipRule, RuleSource, Share};
 pub use path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};

@@ -265,7 +265,11 @@ pub enum PatternFault {
 }
 
 impl FilePattern {
-    fn parse(text: &str) -> Result<FilePattern, PatternFault> {
+    /// Parses a pattern.
+    ///
+    /// # Errors
+    /// Syntax of `.gitignore` that is not supported.
+    pub fn parse(text: &str) -> Result<FilePattern, PatternFault> {
         if text.starts_with(['!', '#']) || text.contains(['?', '[', '\\']) {
             return Err(PatternFault::NotTaken);
         }
@@ -288,7 +292,8 @@ impl FilePattern {
         &self.glob
     }
 
-    fn matches(&self, file: &str) -> bool {
+    /// Returns whether it matches a file, or a directory above it.
+    pub fn matches(&self, file: &str) -> bool {
         self.glob.matches_names(file.split('/'))
     }
 }

@@ -64,6 +64,12 @@ impl Glob {
         &self.0
     }
 
+    /// Returns the deepest znode that all of its matches are at or below.
+    pub fn prefix(&self) -> ZnodePath {
+        let names = self.0[1..].split('/').take_while(|name| !name.contains('*'));
+        names.fold(ZnodePath::root(), |path, name| path.join(name))
+    }
+
     /// Returns whether the path is one of those that are meant.
     pub fn matches(&self, path: &ZnodePath) -> bool {
         self.matches_names(path.names())

@@ -66,6 +66,18 @@ pub enum Lift {
     Backup,
     /// A command of `[[before_sync]]`.
     Veto,
+    /// An ACL rule names a principal that the machine does not know.
+    Principal,
+    /// An ACL rule does what only the machine's scope allows.
+    AclScope,
+    /// An ACL would lock us out.
+    Lockout,
+    /// We may not change an ACL.
+    Admin,
+    /// `self` would lose identities.
+    Identities,
+    /// Anyone could read decrypted data, of this `[decrypt.NAME]` section if that is known.
+    WorldReadable(Option<String>),
 }
 
 /// To do the same again, and what comes before it.
@@ -202,6 +214,8 @@ pub enum Fix {
     Commit,
     /// No tree files where they are looked for.
     TreeDirectory,
+    /// The program or the key that decrypts files.
+    Decryption,
     /// No place for the mirror.
     MirrorPlace,
     /// A secret where its place should be.

@@ -4,13 +4,14 @@
 
 use std::sync::Arc;
 
-use super::{Denial, Failure, LockHeld, Store};
+use super::{Denial, Failure, LockHeld, Store, Survey};
 use crate::gate::{Blocker, Relation};
 use crate::layer::validation::Validated;
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
 use crate::model::remedy::{Again, Fix, Look, Remedy};
 use crate::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use crate::plan::acls::FoundAcl;
 use crate::treefile::{Diagnostic, SourceFile};
 
 /// What the shell found.
@@ -51,6 +52,10 @@ pub enum Answer {
     Lock(LockAnswer),
     /// To `Observe`: ancestors of what was asked for are there without their data or other children.
     Observed(Box<LiveTree>),
+    /// To `Survey`.
+    Surveyed(Box<Survey>),
+    /// To `ReadAcls`, in the same order.
+    Acls(Vec<FoundAcl>),
     /// To `Approve`, if a command refuses.
     Vetoed(Blocker),
     /// To `ReadStore`; the error says why no backup can be made.
@@ -101,6 +106,12 @@ pub enum CommitAnswer {
         transaction: usize,
         /// Index of the operation in it; `None` if the request was refused as a whole.
         operation: Option<usize>,
+        cause: OpFault,
+    },
+    /// This many were applied, and then the server refused to set an ACL; others of its group may have been set.
+    AclRejected {
+        transactions: usize,
+        path: ZnodePath,
         cause: OpFault,
     },
     /// Only this many were applied, and the others were never sent: the operation was interrupted.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{
     CommitAnswer, Denial, Event, Failure, FailureKind, Goal, Mode, OpFault, Operation, Outcome, REPLANS_MAX,
-    Request, Right, Stage, Timestamp, denial,
+    Request, Right, Stage, Timestamp, acl_phase, denial,
 };
 use crate::gate::Blocker;
 use crate::model::remedy::{Again, Fix, Look};
@@ -27,11 +27,12 @@ impl Operation {
             || (self.restored().is_some() && self.attempt.replans == 0);
         if self.options.mode == Mode::Apply && is_announced {
             let batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
-            self.said.events.push(Event::Planned(plan.clone(), batches));
+            self.said.events.push(Event::Planned(plan.concealed(), batches));
         }
         let mut blockers = protected(&plan);
         blockers.extend(self.losses(&plan));
         blockers.extend(drift);
+        blockers.extend(self.acl_blockers());
         self.warn_of_masked_acls(&plan);
         blockers.extend(self.judge_backup());
         match self.options.mode {
@@ -68,6 +69,7 @@ impl Operation {
         let several = writes_ahead || commitment.transactions().len() > 1;
         let mut acls = self.backup.acls.clone();
         acls.extend(self.restored_acls(&plan));
+        acls.extend(acl_phase::probes(&plan));
         let commitment = Arc::new(commitment.with_acls(acls));
         self.attempt.commitment = (!writes_ahead).then_some(commitment);
         if several && !self.attempt.is_permitted {
@@ -124,7 +126,13 @@ impl Operation {
         Unnamed::of(plan, &managed.map(String::as_str).chain(taken_over).collect())
     }
 
-    pub(super) fn access_checked(&mut self, denied: Vec<Denial>) -> Request {
+    pub(super) fn access_checked(&mut self, mut denied: Vec<Denial>) -> Request {
+        // These get an ACL that lets us write before anything is written.
+        denied.retain(|it| {
+            self.plan
+                .as_ref()
+                .is_none_or(|plan| plan.acls.change_at(&it.path).is_none())
+        });
         self.attempt.is_permitted = denied.is_empty();
         match self.attempt.commitment.clone() {
             _ if !denied.is_empty() => self.refuse_denied(denied),
@@ -162,6 +170,15 @@ impl Operation {
                 operation,
                 cause,
             } => self.rejected(transaction, operation, cause),
+            CommitAnswer::AclRejected {
+                transactions,
+                path,
+                cause,
+            } => {
+                self.note_landed(transactions);
+                self.advance(transactions);
+                self.refused_at("set the ACL of", path, cause)
+            }
         }
     }
 
@@ -172,7 +189,7 @@ impl Operation {
         self.note_applied_backup();
         let plan = self.plan.clone().unwrap_or_default();
         if plan.changes.is_empty() {
-            return self.finish();
+            return self.verify_acls();
         }
         self.note_drift(&plan);
         self.ask(Stage::ReadingBack, Request::ReadBack(plan))
@@ -214,9 +231,17 @@ impl Operation {
                 self.ask(Stage::ListingDenials, Request::CheckAccess(plan))
             };
         }
+        self.refused_at("write", place, cause)
+    }
+
+    /// Plans again after a conflict at `place`, and fails after any other refusal.
+    fn refused_at(&mut self, action: &str, place: ZnodePath, cause: OpFault) -> Request {
         if !cause.is_conflict() {
             let shown = crate::model::printable(place.as_str()).into_owned();
-            let failure = Failure::new(format!("the server refused to write {shown}: {cause}"));
+            let failure = Failure::new(match acl_phase::is_probe(&place) {
+                true => format!("the server refused an ACL of the rules: {cause}"),
+                false => format!("the server refused to {action} {shown}: {cause}"),
+            });
             return self.fail(
                 failure
                     .with_code(Code::SERVER_REFUSED)

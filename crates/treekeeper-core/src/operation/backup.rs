@@ -11,8 +11,8 @@ use super::transaction::op_bytes;
 use super::{CommitAnswer, Commitment, Op, OpFault, Operation, Request, Stage, Transaction};
 use crate::gate::Blocker;
 use crate::model::acl::Acl;
-use crate::model::backup::{self, BACKUPS_PATH, Original, Part, PartName};
-use crate::model::{LiveTree, ZnodePath, Zxid};
+use crate::model::backup::{self, BACKUPS_PATH, Original, Part, PartName, Replaced};
+use crate::model::{LiveTree, SharedBytes, ZnodePath, Zxid};
 use crate::plan::{self, Change, Commits, Plan, Wire};
 
 /// The bytes of a part; less where batches are smaller.
@@ -27,6 +27,8 @@ pub(super) struct BackingUp {
     wanted: Vec<(Original, Zxid, Zxid)>,
     /// What was written ahead for earlier plans of this operation.
     saved: BTreeSet<(ZnodePath, Zxid)>,
+    /// Those among them whose ACLs were saved to be restored.
+    saved_acls: BTreeSet<ZnodePath>,
     /// The parts of those; any later one is left over from a write that was not confirmed.
     parts: usize,
     /// The number of parts once the writes at hand have landed.
@@ -68,11 +70,12 @@ impl Operation {
                 data: data.clone(),
                 acl: Acl::default(),
                 is_deleted: matches!(change, Change::Delete { .. }),
+                replaced: Replaced::Data,
             };
             let is_saved = self.backup.saved.contains(&(path.clone(), node.mzxid));
             (!is_saved).then_some((original, node.czxid, node.mzxid))
         });
-        let wanted: Vec<_> = overwritten.collect();
+        let wanted = self.with_old_acls(plan, overwritten.collect());
         if let Some(why) = self.unsaved().filter(|_| self.attempt.progress.is_some()) {
             let left: BTreeSet<&ZnodePath> = wanted.iter().map(|(it, ..)| &it.path).collect();
             let gone = self
@@ -84,6 +87,33 @@ impl Operation {
             self.backup.lost = (lost > 0).then_some((lost, why));
         }
         self.backup.wanted = wanted;
+    }
+
+    /// Adds the ACLs that a plan replaces; a later plan of the same operation would find interim ones.
+    fn with_old_acls(
+        &self,
+        plan: &Plan,
+        mut wanted: Vec<(Original, Zxid, Zxid)>,
+    ) -> Vec<(Original, Zxid, Zxid)> {
+        let changes = plan.acls.changes.iter();
+        let unsaved = changes.filter(|it| !self.backup.saved_acls.contains(&it.path));
+        let mut unsaved: BTreeMap<_, _> = unsaved.map(|it| (&it.path, it.old.czxid)).collect();
+        for (original, ..) in &mut wanted {
+            if unsaved.remove(&original.path).is_some() {
+                original.replaced = Replaced::Both;
+            }
+        }
+        wanted.extend(unsaved.into_iter().map(|(path, czxid)| {
+            let original = Original {
+                path: path.clone(),
+                data: SharedBytes::default(),
+                acl: Acl::default(),
+                is_deleted: false,
+                replaced: Replaced::Acl,
+            };
+            (original, czxid, Zxid(0))
+        }));
+        wanted
     }
 
     /// Returns why what the plan at hand overwrites cannot be saved, as far as that is known without the servers.
@@ -258,6 +288,7 @@ impl Operation {
     pub(super) fn backed_up(&mut self, answer: CommitAnswer) -> Request {
         let sent = self.attempt.commitment.take();
         match answer {
+            CommitAnswer::AclRejected { .. } => unreachable!("a backup sets no ACL"),
             CommitAnswer::Halted { .. } => self.fail(super::Failure::interrupted()),
             CommitAnswer::Unknown(_) => self.ask(Stage::AwaitingBarrier, Request::Barrier),
             CommitAnswer::Rejected {
@@ -293,6 +324,10 @@ impl Operation {
     /// Notes that the backup at hand is in the store.
     fn note_saved(&mut self) {
         let wanted = std::mem::take(&mut self.backup.wanted).into_iter();
+        let acls = wanted.as_slice().iter().filter(|(it, ..)| !it.replaced.is_data());
+        self.backup
+            .saved_acls
+            .extend(acls.map(|(it, ..)| it.path.clone()));
         self.backup
             .saved
             .extend(wanted.map(|(it, _, mzxid)| (it.path, mzxid)));

@@ -48,6 +48,7 @@ impl Operation {
             plan: None,
             attempt: Attempt::default(),
             earlier: Earlier::default(),
+            acls: super::acls::AclLook::default(),
             backup: BackingUp::default(),
             last_look: false,
             redaction: None,

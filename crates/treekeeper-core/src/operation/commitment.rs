@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use crate::model::acl::Acl;
 use crate::model::{DataVersion, ZnodePath};
+use crate::plan::acls::SetAcl;
 use crate::plan::{Change, Plan};
 
 /// A write of one node, or a check, with the path spelled out.
@@ -42,6 +43,8 @@ pub struct Commitment {
     transactions: Vec<Transaction>,
     in_flight_max: usize,
     acls: BTreeMap<ZnodePath, Acl>,
+    /// The `setACL` calls that follow a transaction, by its place.
+    calls: BTreeMap<usize, Vec<SetAcl>>,
 }
 
 impl Op {
@@ -104,6 +107,7 @@ impl Commitment {
             transactions,
             in_flight_max,
             acls: BTreeMap::new(),
+            calls: BTreeMap::new(),
         }
     }
 
@@ -116,6 +120,16 @@ impl Commitment {
     /// changes gets its ACL first, unless its own allows no more.
     pub fn acls(&self) -> &BTreeMap<ZnodePath, Acl> {
         &self.acls
+    }
+
+    /// Returns it with the calls of its ACL phase.
+    pub(super) fn with_acl_calls(self, calls: BTreeMap<usize, Vec<SetAcl>>) -> Commitment {
+        Commitment { calls, ..self }
+    }
+
+    /// Returns the calls to send once this transaction is confirmed, and to await before the next one is sent.
+    pub fn acl_calls(&self, transaction: usize) -> &[SetAcl] {
+        self.calls.get(&transaction).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the plan that the changes index.

@@ -14,7 +14,7 @@ impl Operation {
     /// Returns a tree under the redaction that the live tree was read with, if any.
     pub(super) fn comparable(&self, tree: &DesiredTree) -> DesiredTree {
         let redacted = self.redaction.as_ref().map(|redaction| redaction.over_tree(tree));
-        redacted.unwrap_or_else(|| tree.clone())
+        self.without_uncompared(redacted.unwrap_or_else(|| tree.clone()))
     }
 
     /// Takes out of a plan the drift that is to stay, and marks the drift that it still overwrites.

@@ -23,8 +23,24 @@ const REMEMBERED_MAX: usize = 8;
 pub(super) struct Earlier {
     /// `None` for a commit that cannot be read.
     trees: BTreeMap<Revision, Option<Arc<DesiredTree>>>,
-    /// The commit that is being read, and the live tree that waits for it, if that was observed already.
-    asked: Option<(Revision, Option<Box<LiveTree>>)>,
+    /// The commit that is being read.
+    asked: Option<(Revision, Next)>,
+}
+
+/// What follows once an earlier commit is read.
+#[derive(Debug)]
+pub(super) enum Next {
+    ReadHosts,
+    Observe,
+    /// The live tree waits for it.
+    Plan(Box<LiveTree>),
+}
+
+impl Earlier {
+    /// Returns the trees of all commits that were read.
+    pub(super) fn all_read(&self) -> impl Iterator<Item = &Arc<DesiredTree>> {
+        self.trees.values().flatten()
+    }
 }
 
 impl Operation {
@@ -41,7 +57,7 @@ impl Operation {
         self.tree_of(&self.cluster.deployed()?)
     }
 
-    fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
+    pub(super) fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
         let is_unread = |it: &Revision| *it != self.target().revision && !self.earlier.trees.contains_key(it);
         revisions.into_iter().find(is_unread)
     }
@@ -112,7 +128,7 @@ impl Operation {
         }
         let only_creates = plan.counts().create == plan.changes.len();
         let overwrites = options.on_drift == OnDrift::Overwrite && options.held.is_empty();
-        let is_plain = plan.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
+        let is_plain = plan.changes.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
         if is_plain && plan.denied.is_empty() {
             return None;
         }
@@ -136,7 +152,9 @@ impl Operation {
     fn proved_deployed(&self, plan: &Plan, live: &LiveTree) -> Option<DesiredTree> {
         let state = self.cluster.state.state()?;
         // The plan says nothing of what may not be read.
-        let is_partial = self.redaction.is_some() || !plan.denied.is_empty();
+        // The digest says nothing of decrypted data.
+        let is_partial =
+            self.redaction.is_some() || !plan.denied.is_empty() || !self.secret_paths().is_empty();
         if self.memory.is_some() || is_partial || state.phase != Phase::Clean {
             return None;
         }
@@ -201,9 +219,9 @@ impl Operation {
         })
     }
 
-    /// Asks for an earlier commit; afterwards `live` is planned, or without it the tree is observed.
-    pub(super) fn read_earlier(&mut self, revision: Revision, live: Option<Box<LiveTree>>) -> Request {
-        self.earlier.asked = Some((revision.clone(), live));
+    /// Asks for an earlier commit.
+    pub(super) fn read_earlier(&mut self, revision: Revision, next: Next) -> Request {
+        self.earlier.asked = Some((revision.clone(), next));
         let request = Request::ReadFiles {
             revision,
             rules: Arc::new(self.options.rules.clone()),
@@ -221,17 +239,18 @@ impl Operation {
 
     /// Takes what an earlier commit defines, if that can be known.
     pub(super) fn earlier_read(&mut self, desired: Option<DesiredTree>) -> Request {
-        let Some((revision, live)) = self.earlier.asked.take() else {
+        let Some((revision, next)) = self.earlier.asked.take() else {
             unreachable!("a commit is read only when it is asked for")
         };
-        if desired.is_none() && live.is_none() {
+        if desired.is_none() && matches!(next, Next::Observe) {
             let warning = format!("{revision:.12} cannot be read, so its [ownership] is not honored");
             self.receipt.warnings.push(warning);
         }
         self.earlier.trees.insert(revision, desired.map(Arc::new));
-        match live {
-            Some(live) => self.observed(live, self.clock.now),
-            None => self.observe(),
+        match next {
+            Next::Plan(live) => self.observed(live),
+            Next::Observe => self.observe(),
+            Next::ReadHosts => self.read_hosts_next(),
         }
     }
 

@@ -140,6 +140,13 @@ impl Operation {
             created: here.create + before.create,
             changed: here.set + before.set,
             deleted: here.delete + before.delete,
+            acls: here.acl
+                + self
+                    .attempt
+                    .earlier_acls
+                    .iter()
+                    .filter(|it| plan.acls.change_at(it).is_none())
+                    .count(),
             inverse: self.attempt.inverse.clone().filter(|_| is_whole),
             prepared_ms: asked,
             locked_ms: self.clock.locked_ms,
@@ -210,6 +217,10 @@ impl Operation {
             .map(|transaction| transaction.changes.end)
             .max()
             .unwrap_or(0);
+        let calls = (0..transactions).flat_map(|it| commitment.acl_calls(it));
+        self.attempt
+            .earlier_acls
+            .extend(calls.map(|call| call.path.clone()));
         let counts = commitment.plan().counts();
         let create = end.min(counts.create);
         let set = (end - create).min(counts.set);

@@ -19,7 +19,14 @@ pub struct Hook {
 impl Hook {
     /// Returns the znodes of a plan that it is about.
     pub fn changed<'a>(&'a self, plan: &'a Plan) -> impl Iterator<Item = &'a ZnodePath> {
-        let paths = plan.changes.iter().map(|change| change.path());
+        let written = plan.changes.iter().map(|change| change.path());
+        let paths = written.chain(
+            plan.acls
+                .changes
+                .iter()
+                .filter(|it| it.interim.is_none())
+                .map(|it| &it.path),
+        );
         paths.filter(|path| self.paths.iter().any(|glob| glob.matches(path)))
     }
 }
@@ -51,7 +58,7 @@ impl Operation {
         }
         let receipt = Receipt {
             outcome: Outcome::Planned,
-            plan: self.plan.clone(),
+            plan: self.plan.as_ref().map(Plan::concealed),
             ..self.receipt.clone()
         };
         let secrets = self.context.secrets.clone();

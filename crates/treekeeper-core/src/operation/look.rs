@@ -6,7 +6,8 @@ use crate::code::Code;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Event, Failure, Goal, Mode, Operation, Request, Scope, Stage, Timestamp, denial};
+use super::earlier::Next;
+use super::{Event, Failure, Goal, Mode, Operation, Request, Scope, Stage, denial};
 use crate::gate;
 use crate::model::cluster::{ClusterState, RootNames};
 use crate::model::protect::Protection;
@@ -24,7 +25,7 @@ impl Operation {
     /// Asks for the live subtrees that the plan is about.
     pub(super) fn observe(&mut self) -> Request {
         if let Some(left) = self.unread_left() {
-            return self.read_earlier(left, None);
+            return self.read_earlier(left, Next::Observe);
         }
         let scope = match &self.goal {
             Goal::Sync => {
@@ -96,19 +97,31 @@ impl Operation {
             .collect()
     }
 
-    /// Makes the plan from what was observed, and asks the gates that need it.
-    pub(super) fn observed(&mut self, live: Box<LiveTree>, now: Timestamp) -> Request {
+    /// Makes the plan from what was observed.
+    pub(super) fn observed(&mut self, live: Box<LiveTree>) -> Request {
         let protections = gate::protections(&self.context.protect, &self.files.protect, &self.cluster);
-        let is_protected = |path: &ZnodePath| protections.iter().any(|it| it.glob.matches(path));
         let mut plan = match self.make_plan(&live, &protections) {
             Ok(plan) => plan,
             Err(failure) => return self.fail(failure),
         };
         if let Some(revision) = self.needed_for(&plan, &live) {
-            return self.read_earlier(revision, Some(live));
+            return self.read_earlier(revision, Next::Plan(live));
         }
-        let live = &*live;
-        self.settle_drift(&mut plan, live);
+        plan.secret = self.secret_paths();
+        plan.uncompared = self
+            .files
+            .desired
+            .iter()
+            .flat_map(|it| self.uncompared(it))
+            .collect();
+        self.settle_drift(&mut plan, &live);
+        self.look_at_acls(plan, live)
+    }
+
+    /// Asks the gates that need the plan.
+    pub(super) fn judge_plan(&mut self, mut plan: Plan, live: &LiveTree) -> Request {
+        let protections = gate::protections(&self.context.protect, &self.files.protect, &self.cluster);
+        let is_protected = |path: &ZnodePath| protections.iter().any(|it| it.glob.matches(path));
         self.warn_of_unknown_drift(&plan);
         let drift = self.refused_drift(&plan, live);
         if let Some(redaction) = &self.redaction {
@@ -125,7 +138,8 @@ impl Operation {
             }
         }
         plan.nested = plan::nested(&plan, live);
-        if let Some(request) = self.refuse_when_stale(&plan, live) {
+        let plan = Arc::new(plan);
+        if let Some(request) = self.refuse_when_stale(&plan.concealed(), live) {
             return request;
         }
         if let Some(obstacle) = plan.obstacles.first() {
@@ -147,7 +161,7 @@ impl Operation {
             self.note_overwritten(&plan, live);
         }
         self.log_files();
-        self.planned(Arc::new(plan), drift, now)
+        self.planned(plan, drift, self.clock.now)
     }
 
     /// Returns why the tree can't be as files want it: they define the hosts' node, which is not the usual one, or else

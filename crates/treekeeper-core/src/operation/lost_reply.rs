@@ -178,7 +178,7 @@ impl Operation {
     }
 
     pub(super) fn looked_last(&mut self) -> Request {
-        let applied = self.plan.as_ref().is_some_and(|plan| plan.changes.is_empty());
+        let applied = self.plan.as_ref().is_some_and(|plan| plan.is_empty());
         if applied {
             self.note_applied_backup();
             return self.end(Outcome::Applied);
@@ -205,7 +205,7 @@ impl Operation {
                         .with_cause(failure),
                 ))
             }
-            Stage::ReadingBack => {
+            Stage::ReadingBack | Stage::VerifyingAcls => {
                 self.receipt.warnings.push(format!(
                     "the plan was applied, but could not be verified: {failure}"
                 ));
@@ -234,7 +234,7 @@ impl Operation {
                 crate::model::printable(first.as_str())
             ));
         }
-        self.finish()
+        self.verify_acls()
     }
 }
 

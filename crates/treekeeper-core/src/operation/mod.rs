@@ -5,6 +5,8 @@
 //! can die is a gap between two calls.
 //! What a request means on the wire is the shell's business; whether it may be asked at all is decided here.
 
+mod acl_phase;
+mod acls;
 mod answer;
 mod apply;
 mod backup;
@@ -14,6 +16,7 @@ mod denial;
 mod drift;
 mod earlier;
 mod edit;
+mod encrypted;
 mod failure;
 mod held;
 mod history;
@@ -53,6 +56,8 @@ use crate::model::protect::Glob;
 use crate::model::{DataVersion, DesiredTree, Grants, Redaction, Revision, ZnodePath};
 use crate::plan::{Counts, Memory, Plan, TreeDigest};
 
+pub use acl_phase::ACL_GROUP_MAX;
+pub use acls::Survey;
 pub use answer::{Answer, CommitAnswer, LockAnswer, OpFault, Verdict};
 pub use commitment::{Commitment, Op, Transaction};
 pub use denial::{Denial, Right};
@@ -102,6 +107,10 @@ pub enum Request {
     AcquireLock(Duration, Option<crate::model::cluster::LockStyle>),
     /// Read these subtrees completely; what does not exist is left out of the tree.
     Observe(Scope),
+    /// Ask who this session is, and read these znodes past any cache; `/` stands for all that are not reserved.
+    Survey(Scope),
+    /// Read the ACLs of these znodes.
+    ReadAcls(Vec<ZnodePath>),
     /// Run the operator's commands on a plan, until one refuses it.
     Approve(Box<Approval>),
     /// List the backups, and read the ACLs of these znodes.
@@ -178,6 +187,8 @@ enum Stage {
     LockedRelating,
     Observing,
     ReadingEarlier,
+    Surveying,
+    ReadingAcls,
     Approving,
     ReadingStore,
     BackingUp,
@@ -190,6 +201,7 @@ enum Stage {
     AwaitingBarrier,
     Reopening,
     ReadingBack,
+    VerifyingAcls,
     Releasing,
     Finished,
 }
@@ -244,6 +256,8 @@ struct Files {
     /// Files that are named almost as tree files are.
     unread: Vec<String>,
     validated: crate::layer::validation::Validated,
+    /// The digest in the state, if its tree differs from this one only in how files are encrypted.
+    reencrypts: Option<String>,
 }
 
 /// What was sent, and how far it came.
@@ -258,6 +272,8 @@ struct Attempt {
     is_superseded: bool,
     /// What the changes come to that landed with commitments before the one at hand.
     landed: Counts,
+    /// The znodes whose ACLs those commitments were to change.
+    earlier_acls: BTreeSet<ZnodePath>,
     /// The digest of the plan that would undo the one at hand.
     inverse: Option<String>,
     /// The node at which the server denied a transaction.
@@ -294,6 +310,7 @@ pub struct Operation {
     commit: Resolved,
     files: Files,
     earlier: earlier::Earlier,
+    acls: acls::AclLook,
     backup: backup::BackingUp,
     /// Our candidates, as long as the lock is held.
     candidates: Vec<ZnodePath>,
@@ -330,24 +347,8 @@ impl Operation {
             (Stage::Reading, Answer::Cluster(cluster)) => self.begin(cluster, now),
             (Stage::Fetching, Answer::Fetched { revision, repository }) => self.fetched(revision, repository),
             (Stage::Relating, Answer::Relation(relation)) => self.related(relation),
-            (Stage::ReadingFiles, Answer::Files { files, protect }) => {
-                self.files.protect = protect;
-                self.read_files(files)
-            }
-            (
-                Stage::ReadingFiles,
-                Answer::Desired {
-                    names,
-                    desired,
-                    protect,
-                    unread,
-                    validated,
-                },
-            ) => {
-                self.files.protect = protect;
-                self.files.unread = unread;
-                self.files.validated = validated;
-                self.files_read(names, *desired)
+            (Stage::ReadingFiles, answer @ (Answer::Files { .. } | Answer::Desired { .. })) => {
+                self.take_files(answer)
             }
             (Stage::ReadingFiles, Answer::Invalid(diagnostics)) => self.end(Outcome::Invalid(diagnostics)),
             (Stage::ReadingHosts, Answer::Cluster(cluster)) => self.read_hosts(cluster, now),
@@ -360,7 +361,10 @@ impl Operation {
             }
             (Stage::LockedReading, Answer::Cluster(cluster)) => self.read_locked(cluster, now),
             (Stage::LockedRelating, Answer::Relation(relation)) => self.related_locked(relation),
-            (Stage::Observing, Answer::Observed(observed)) => self.observed(observed, now),
+            (Stage::Observing, Answer::Observed(observed)) => self.observed(observed),
+            (Stage::Surveying, Answer::Surveyed(survey)) => self.surveyed(*survey),
+            (Stage::ReadingAcls, Answer::Acls(read)) => self.acls_read(read),
+            (Stage::VerifyingAcls, Answer::Acls(read)) => self.acls_verified(&read),
             (Stage::ReadingEarlier, Answer::Files { files, .. }) => self.earlier_files(files),
             (Stage::ReadingEarlier, Answer::Desired { desired, .. }) => self.earlier_read(Some(*desired)),
             (Stage::ReadingEarlier, Answer::Invalid(_)) => self.earlier_read(None),
@@ -383,6 +387,26 @@ impl Operation {
         }
     }
 
+    fn take_files(&mut self, answer: Answer) -> Request {
+        match answer {
+            Answer::Files { files, protect } => {
+                self.files.protect = protect;
+                self.read_files(files)
+            }
+            Answer::Desired {
+                names,
+                desired,
+                protect,
+                unread,
+                validated,
+            } => {
+                (self.files.protect, self.files.unread, self.files.validated) = (protect, unread, validated);
+                self.files_read(names, *desired)
+            }
+            _ => unreachable!("only these two hold files"),
+        }
+    }
+
     fn ask(&mut self, stage: Stage, request: Request) -> Request {
         self.stage = stage;
         request
@@ -400,7 +424,7 @@ impl Operation {
 
     fn finish(&mut self) -> Request {
         self.report_unsaved();
-        self.receipt.plan = self.plan.take();
+        self.receipt.plan = self.plan.take().as_ref().map(Plan::concealed);
         self.receipt.generation = self.cluster.state.state().map(|state| state.generation);
         let receipt = std::mem::take(&mut self.receipt);
         self.ask(Stage::Finished, Request::Done(Box::new(receipt)))

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{BackupRules, Hook};
 use crate::gate::{HostRules, Policy};
 use crate::layer::{Graft, Rules};
+use crate::model::acl_rules::AclPolicy;
 use crate::model::backup::Original;
 use crate::model::cluster::Meaning;
 use crate::model::protect::Glob;
@@ -94,6 +95,7 @@ pub struct Context {
     pub backup: BackupRules,
     /// Commands that may refuse a sync.
     pub before_sync: Vec<Hook>,
+    pub acl: Arc<AclPolicy>,
 }
 
 /// What an `import`, `set` or `ln` wants the tree to be.

@@ -97,6 +97,8 @@ impl Request {
             Request::Prepare { .. } => "prepare nodes",
             Request::AcquireLock(..) => "take the lock",
             Request::Observe(_) => "observe",
+            Request::Survey(_) => "survey",
+            Request::ReadAcls(_) => "read ACLs",
             Request::Approve(_) => "run before_sync commands",
             Request::ReadStore(_) => "read the backups",
             Request::Commit(_) => "commit",

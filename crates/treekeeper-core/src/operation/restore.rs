@@ -5,7 +5,7 @@ use std::iter;
 
 use super::{Edit, EditOptions, Failure, Goal, Operation, Restore, Scope, denial};
 use crate::model::acl::Acl;
-use crate::model::backup::Original;
+use crate::model::backup::{Original, Replaced};
 use crate::model::{LiveTree, SharedBytes, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
 
@@ -31,7 +31,7 @@ impl Operation {
             .znodes
             .iter()
             .chain(&restore.parents)
-            .filter(|it| written.contains(&it.path));
+            .filter(|it| written.contains(&it.path) && plan.acls.change_at(&it.path).is_none());
         originals.map(|it| (it.path.clone(), it.acl.clone())).collect()
     }
 
@@ -67,11 +67,17 @@ pub(super) fn scope(originals: &[Original]) -> Scope {
 /// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
 pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
     let absent = restore.parents.iter().filter(|it| live.find(&it.path).is_none());
-    let originals = restore.znodes.iter().chain(absent);
+    let with_data: Vec<Original> = restore
+        .znodes
+        .iter()
+        .filter(|it| it.replaced != Replaced::Acl)
+        .cloned()
+        .collect();
+    let originals = with_data.iter().chain(absent);
     let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
     let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
     let (mut plan, mut sets, mut parents) = (Plan::default(), Vec::new(), BTreeMap::new());
-    for path in with_ancestors(&restore.znodes) {
+    for path in with_ancestors(&with_data) {
         let data = saved.get(&path).map(|data| SharedBytes::clone(data));
         match (found(&path), data) {
             (None, data) => {

@@ -69,7 +69,7 @@ impl Operation {
     pub(super) fn fetched(&mut self, revision: Revision, repository: Revision) -> Request {
         self.receipt.revision = Some(revision.clone());
         // What was read before belongs to a commit that may be another one.
-        self.files.digest = None;
+        (self.files.digest, self.files.reencrypts) = (None, None);
         self.commit.target = Some(Target {
             revision: revision.clone(),
             repository,
@@ -102,7 +102,7 @@ impl Operation {
             return false;
         };
         let other_repository = state.repository.as_ref() != Some(&self.target().repository);
-        state.lock != self.options.policy.lock || other_repository
+        state.lock != self.options.policy.lock || other_repository || !state.identities.is_empty()
     }
 
     /// Returns whether the deployed tree is what the same commits meant to a sync that read them differently.
@@ -234,10 +234,11 @@ impl Operation {
             .defines_hosts()
             .or_else(|| self.owns_run_time_data())
             .or_else(|| self.nothing_to_do())
+            .or_else(|| self.lacks_plaintext())
         {
             return self.fail(failure);
         }
-        self.ask(Stage::ReadingHosts, Request::ReadCluster(self.hosts_depth()))
+        self.read_hosts_next()
     }
 
     /// Asks the gates that need no tree.

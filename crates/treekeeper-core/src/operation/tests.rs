@@ -136,6 +136,7 @@ impl World {
     fn answer(&mut self, request: Request) -> Answer {
         match request {
             Request::ReadCluster(_) | Request::Reopen => Answer::Cluster(self.read()),
+            Request::Survey(_) | Request::ReadAcls(_) => unreachable!("without rules, no ACL is read"),
             Request::Fetch { .. } => Answer::Fetched {
                 revision: revision(NEW),
                 repository: revision(ROOT),
@@ -221,6 +222,7 @@ fn name(request: &Request) -> &'static str {
     match request {
         Request::ReadCluster(_) => "read",
         Request::Fetch { .. } => "fetch",
+        Request::Survey(_) | Request::ReadAcls(_) => "acls",
         Request::Relate { .. } => "relate",
         Request::ReadFiles { .. } => "files",
         Request::Prepare { .. } => "prepare",
@@ -309,6 +311,7 @@ fn context() -> Context {
             ..BackupRules::default()
         },
         before_sync: Vec::new(),
+        acl: Default::default(),
     }
 }
 
@@ -396,6 +399,7 @@ fn host(name: &str, version: &str) -> Host {
 /// Returns a live tree of these nodes, parents first, all at data version 7.
 fn live(nodes: &[(&str, &str)]) -> LiveTree {
     let node = |data: &str| LiveNode {
+        acl_version: 0,
         data: data.as_bytes().into(),
         version: DataVersion(7),
         czxid: Zxid(1),

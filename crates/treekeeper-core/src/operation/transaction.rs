@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::acl_phase::{Steps, probe_ops};
 use super::commitment::fence;
 use super::{BATCHES_IN_FLIGHT_MAX, Commitment, Failure, Goal, Op, Operation, Timestamp, Transaction};
 use crate::model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, ROOTS_PATH, STATE_PATH};
@@ -57,7 +58,12 @@ impl Operation {
         if let Some(node) = &self.cluster.hosts_node {
             head.push(Op::Check(self.hosts_path(), node.data_version));
         }
-        let batches = self.batches(plan, &head, &tail)?;
+        let Steps {
+            changes: mut batches,
+            calls,
+        } = Steps::of(plan, self.batches(plan, &head, &tail)?, 0);
+        // The lock is released only after the last call.
+        batches.extend((!calls.is_empty()).then_some(0..0));
         let last = batches.len();
         let transactions = batches
             .into_iter()
@@ -73,7 +79,7 @@ impl Operation {
             })
             .collect();
         // Without a state node to chain them, batches go one by one.
-        Ok(Commitment::fenced(&self.candidates, plan, transactions, 1))
+        Ok(Commitment::fenced(&self.candidates, plan, transactions, 1).with_acl_calls(calls))
     }
 
     fn assemble_sync(
@@ -106,7 +112,7 @@ impl Operation {
         single_head.push(Op::Set(state_path(), finished.to_bytes(), state_version));
         let batch_head = single_head.clone();
         single_head.extend(set_roots(state, &finished, state.roots_version));
-        if self.batches(plan, &single_head, &tail)?.len() <= 1 {
+        if self.batches(plan, &single_head, &tail)?.len() <= 1 && plan.acls.changes.is_empty() {
             let same_version = cluster.version().is_ok_and(|version| version.is(&revision));
             let nothing = plan.changes.is_empty()
                 && same_version
@@ -126,15 +132,17 @@ impl Operation {
             return Ok(Commitment::fenced(&self.candidates, plan, transactions, 1));
         }
         let batches = self.batches(plan, &batch_head, &self.release())?;
-        let applying = self.applying_state(state, hosts, batches.len(), now);
-        let states = [applying, finished];
-        let transactions = self.marked(batches, hosts, (state, state_version), states, tail);
-        Ok(Commitment::fenced(
-            &self.candidates,
-            plan,
-            transactions,
-            BATCHES_IN_FLIGHT_MAX,
-        ))
+        let steps = Steps::of(plan, batches, 1);
+        let states = [
+            self.applying_state(state, hosts, steps.changes.len(), now),
+            finished,
+        ];
+        let mut transactions = self.marked(steps.changes, hosts, (state, state_version), states, tail);
+        transactions[0].tail.extend(probe_ops(plan));
+        Ok(
+            Commitment::fenced(&self.candidates, plan, transactions, BATCHES_IN_FLIGHT_MAX)
+                .with_acl_calls(steps.calls),
+        )
     }
 
     /// Returns the marker, the batches behind it and the end, chained by the versions of `/hosts` and the state.
@@ -230,7 +238,14 @@ impl Operation {
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
         state.protected = self.protected_from_now_on();
-        state.tree_sha256 = self.files.digest.as_ref().map(|digest| digest.force().to_owned());
+        let digest = self.files.digest.as_ref().map(|digest| digest.force().to_owned());
+        state.tree_sha256 = self
+            .files
+            .reencrypts
+            .clone()
+            .filter(|_| self.stays_at().is_some())
+            .or(digest);
+        self.note_access(&mut state);
         state.see(&self.target().revision);
         self.pin(&mut state, now);
         self.sign(&mut state, now);
@@ -293,10 +308,20 @@ impl Operation {
         state.protected.extend(self.protected_from_now_on());
         state.protected.sort();
         state.protected.dedup();
+        self.note_access(&mut state);
         // From here on: were the rollback cut off, a plain sync would bring back what it leads away from.
         self.pin(&mut state, now);
         self.sign(&mut state, now);
         state
+    }
+
+    /// Records who `self` is, and which znodes are secret, no later than their data are written.
+    fn note_access(&self, state: &mut ClusterState) {
+        if let Some(identities) = self.identities() {
+            state.identities = identities;
+        }
+        state.decrypted = self.secret_paths();
+        state.decrypted.compact();
     }
 
     fn note_ownership(&self, state: &mut ClusterState) {

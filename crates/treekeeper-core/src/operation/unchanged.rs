@@ -4,8 +4,10 @@
 
 use std::sync::Arc;
 
+use super::earlier::Next;
+use super::encrypted::is_reencrypted;
 use super::transaction::is_pinned_at;
-use super::{Commitment, Goal, Mode, Op, Operation, Transaction};
+use super::{Commitment, Goal, Mode, Op, Operation, Request, Stage, Transaction};
 use crate::model::cluster::{ClusterState, HostsNode, StateReading};
 use crate::model::{Bump, ClusterVersion, DataVersion, Intent, Revision};
 use crate::plan::Plan;
@@ -19,6 +21,26 @@ fn was_there(state: &ClusterState, deployed: &Revision) -> bool {
 }
 
 impl Operation {
+    /// Asks for the hosts; before that for the deployed commit, if only its plaintext shows whether the tree is the same.
+    pub(super) fn read_hosts_next(&mut self) -> Request {
+        let new = self.files.desired.clone();
+        let new =
+            new.filter(|it| self.options.bump == Bump::Tree && !it.encrypted.is_empty() && it.is_decrypted());
+        if let Some((new, deployed)) = new.zip(self.cluster.deployed()) {
+            if let Some(unread) = self.first_unread([deployed.clone()]) {
+                return self.read_earlier(unread, Next::ReadHosts);
+            }
+            let is_same = self.deployed_tree().is_some_and(|old| is_reencrypted(old, &new));
+            let state = self
+                .cluster
+                .state
+                .state()
+                .filter(|it| is_same && it.commit == Some(deployed));
+            self.files.reencrypts = state.and_then(|state| state.tree_sha256.clone());
+        }
+        self.ask(Stage::ReadingHosts, Request::ReadCluster(self.hosts_depth()))
+    }
+
     /// Returns the deployed commit if the commit that is to be synced has its tree, and so `/hosts` stays at it.
     pub(super) fn stays_at(&self) -> Option<Revision> {
         if !matches!(self.goal, Goal::Sync) {
@@ -29,7 +51,10 @@ impl Operation {
         let deployed = state.commit.clone()?;
         // The files may not have been read yet; what was seen once need not be looked at again.
         let is_same_tree = || match &self.files.digest {
-            Some(digest) => state.tree_sha256.as_deref() == Some(digest.force()),
+            Some(digest) => {
+                state.tree_sha256.as_deref()
+                    == Some(self.files.reencrypts.as_deref().unwrap_or(digest.force()))
+            }
             None => state.has_seen(target),
         };
         // A version that another client has set is not left there, nor set back.

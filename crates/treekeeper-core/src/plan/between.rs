@@ -1,10 +1,15 @@
 //! What one commit changes in the tree of another, whatever is live.
 
+use std::sync::Arc;
+
 use super::{DiffOptions, Plan, diff};
-use crate::model::{DataVersion, DesiredNode, DesiredTree, LiveNode, Tree};
+use crate::model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
 
 /// Returns the plan for a live tree that is exactly as `before` has it; with `None`, for an empty one.
-pub fn between(before: Option<DesiredTree>, after: &DesiredTree) -> Plan {
+///
+/// The data of the znodes in `secret`, and of the encrypted ones of both trees, are concealed.
+pub fn between(before: Option<DesiredTree>, after: &DesiredTree, mut secret: SecretPaths) -> Plan {
+    secret.add(before.iter().chain([after]).flat_map(|tree| &*tree.encrypted));
     let live = |node: DesiredNode| LiveNode {
         data: node.data,
         version: DataVersion(0),
@@ -20,5 +25,6 @@ pub fn between(before: Option<DesiredTree>, after: &DesiredTree) -> Plan {
     };
     let mut plan = diff(after, &tree, &options);
     plan.note_neighbors(&tree, Some(after));
-    plan
+    plan.secret = secret;
+    Arc::unwrap_or_clone(Arc::new(plan).concealed())
 }

@@ -49,7 +49,8 @@ fn sorted(plan: &Plan) -> Vec<&Change> {
 
 fn hashed<'a>(plan: &Plan, lines: impl Iterator<Item = Line<'a>>, secrets: Secrets<'_>) -> String {
     let mut hasher = Sha256::new();
-    for line in lines {
+    for mut line in lines {
+        line.2.take_if(|_| plan.secret.has(line.1));
         hasher.update(spelled(line, plan.secrets_at(line.1, secrets)).as_bytes());
     }
     hexadecimal(&hasher.finalize())

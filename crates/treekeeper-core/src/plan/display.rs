@@ -8,6 +8,7 @@ use std::fmt::{self, Write};
 use jiff::Timestamp;
 use smart_default::SmartDefault;
 
+use super::acls::AclChange;
 use super::line_diff::Sign;
 use super::property::{PropertyChange, property_changes};
 pub use super::property_text::without_middle;
@@ -17,6 +18,12 @@ use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, Plan, Protected, Secrets, Stays, spared_texts,
 };
 use crate::model::{Text, Value, ZnodePath, decode, listed, utc};
+
+/// The ACL differences of each kind that a page lists.
+const ACLS_ON_A_PAGE_MAX: usize = 200;
+
+/// The line in place of decrypted data.
+const CONCEALED: &str = "      (decrypted data, not shown)";
 
 /// Whether the text is coloured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -82,7 +89,7 @@ pub fn write_plan(
             display.changes(plan, Some((origins, Origin::Drift)))?;
         }
     }
-    display.rest(plan)?;
+    display.rest(plan, usize::MAX)?;
     match options.is_done {
         true => Ok(()),
         false => display.line(Colour::None, &summary(plan, batches)),
@@ -108,7 +115,7 @@ pub fn rest_lines(plan: &Plan, options: &DisplayOptions<'_>) -> Vec<(Colour, Str
         out: &mut lines,
         options,
     };
-    let _ = display.rest(plan);
+    let _ = display.rest(plan, ACLS_ON_A_PAGE_MAX);
     lines
 }
 /// Returns a property of the znode at `path` as a plan shows it; `versions` are all its properties, before and after.
@@ -178,6 +185,17 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
             number(plan.left.len(), "znode")
         );
     }
+    let reported = match plan.acls.reported.len() {
+        0 => String::new(),
+        1 => " 1 ACL differs from its rule.".to_owned(),
+        several => format!(" {} ACLs differ from their rules.", thousands(several)),
+    };
+    if plan.is_empty() && !plan.uncompared.is_empty() {
+        return format!("Nothing to change, but encrypted data was not compared.{reported}");
+    }
+    if plan.is_empty() && !reported.is_empty() {
+        return format!("Nothing to change.{reported}");
+    }
     if plan.is_empty() {
         return format!("Nothing to change: {} in sync.", are(plan.unchanged));
     }
@@ -186,14 +204,20 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
     // A refused plan was not cut into transactions.
     let size = match batches.len() {
         0 => String::new(),
+        // The ACL phase adds transactions of its own.
+        _ if counts.acl > 0 => String::new(),
         transactions => format!(
             " ({}, {})",
             number(transactions, "transaction"),
             number(bytes, "byte")
         ),
     };
+    let acls = match counts.acl {
+        0 => String::new(),
+        count => format!(", {} to set", number(count, "ACL")),
+    };
     format!(
-        "Plan: {} to create, {} to change, {} to delete{size}.{}",
+        "Plan: {} to create, {} to change, {} to delete{acls}{size}.{reported}{}",
         thousands(counts.create),
         thousands(counts.set),
         thousands(counts.delete),
@@ -283,8 +307,42 @@ impl<S: Sheet> Display<'_, S> {
         changes.try_for_each(|(place, _)| self.change(plan, place, part))
     }
 
-    /// Writes what stays, and what makes the plan impossible.
-    fn rest(&mut self, plan: &Plan) -> fmt::Result {
+    /// Writes ACLs that differ, each with the entries that go and come.
+    fn acls(&mut self, changes: &[AclChange], (sign, words): (char, &str), shown_max: usize) -> fmt::Result {
+        for change in changes.iter().take(shown_max) {
+            let path = escaped(change.path.as_str());
+            self.line(Colour::Yellow, &format!("{sign} {path} {words}"))?;
+            let (old, new) = (change.old.acl.labels(), change.new.labels());
+            for entry in old.iter().filter(|entry| !new.contains(entry)) {
+                self.line(Colour::Red, &format!("    - {entry}"))?;
+            }
+            for entry in new.iter().filter(|entry| !old.contains(entry)) {
+                self.line(Colour::Green, &format!("    + {entry}"))?;
+            }
+            if old == new {
+                self.line(Colour::None, "      (the hash of a digest differs)")?;
+            }
+        }
+        match changes.len().saturating_sub(shown_max) {
+            0 => Ok(()),
+            more => self.line(Colour::None, &format!("{sign} and {}", number(more, "more ACL"))),
+        }
+    }
+
+    /// Writes the ACLs that differ, what stays, and what makes the plan impossible.
+    fn rest(&mut self, plan: &Plan, acls_max: usize) -> fmt::Result {
+        self.acls(&plan.acls.changes, ('~', "(ACL)"), acls_max)?;
+        self.acls(
+            &plan.acls.reported,
+            ('?', "(ACL differs from its rule, not enforced)"),
+            acls_max,
+        )?;
+        for glob in &plan.uncompared {
+            self.line(
+                Colour::None,
+                &format!("? {}: encrypted, not compared", escaped(glob)),
+            )?;
+        }
         for text in spared_texts(&plan.spared) {
             self.line(Colour::None, &format!("= {text}"))?;
         }
@@ -326,6 +384,14 @@ impl<S: Sheet> Display<'_, S> {
             .options
             .properties(plan.secrets_at(change.path(), self.options.secrets));
         match change {
+            Change::Create { .. } if plan.secret.has(change.path()) => {
+                self.line(Colour::Green, &format!("+ {path}"))?;
+                self.line(Colour::None, CONCEALED)
+            }
+            Change::Set { .. } if plan.secret.has(change.path()) => {
+                self.line(Colour::Yellow, &format!("~ {path}"))?;
+                self.line(Colour::None, CONCEALED)
+            }
             Change::Create { data, .. } => {
                 self.line(Colour::Green, &format!("+ {path}"))?;
                 let properties = decode(data).into_properties();

@@ -9,6 +9,7 @@ use super::property::{PropertyChange, property_changes};
 use super::{
     Batch, Change, Counts, LastWrite, Obstacle, Origin, Orphan, Plan, Protected, Secrets, SpareReason, Spared,
 };
+use crate::model::acl::Acl;
 use crate::model::protect::ProtectedBy;
 use crate::model::secret::MASK;
 use crate::model::{Text, Value, ZnodePath, decode};
@@ -42,7 +43,12 @@ pub fn write_plan_with(
     about: About<'_>,
     secrets: Secrets<'_>,
 ) -> fmt::Result {
-    let Counts { create, set, delete } = plan.counts();
+    let Counts {
+        create,
+        set,
+        delete,
+        acl,
+    } = plan.counts();
     let bytes: usize = batches.iter().map(|batch| batch.bytes).sum();
     // `schema`, `create`, `change` and `delete` are deprecated: scripts written for 0.1.0 read them.
     out.write_str("{\"schema\":1,\"counts\":{")?;
@@ -51,6 +57,13 @@ pub fn write_plan_with(
         "\"created\":{create},\"changed\":{set},\"deleted\":{delete},"
     )?;
     write!(out, "\"create\":{create},\"change\":{set},\"delete\":{delete},")?;
+    if plan.acls.differing() > 0 {
+        write!(
+            out,
+            "\"acls_changed\":{acl},\"acls_reported\":{},",
+            plan.acls.reported.len()
+        )?;
+    }
     write!(out, "\"unchanged\":{},", plan.unchanged)?;
     write!(
         out,
@@ -70,14 +83,9 @@ pub fn write_plan_with(
         let last_write = about.last_writes.get(*place).copied().flatten();
         let origin = about.origins.and_then(|origins| origins.at(*place));
         let change = &plan.changes[*place];
-        let is_conflict = plan.conflicts.contains(change.path());
-        write_change(
-            out,
-            change,
-            (last_write, origin, is_conflict),
-            plan.secrets_at(change.path(), secrets),
-        )
+        write_change(out, (plan, change), (last_write, origin), secrets)
     })?;
+    write_acls(out, plan, items_max)?;
     if !plan.left.is_empty() {
         write!(out, ",\n\"drift_kept\":{}", plan.left.len())?;
         list(out, "kept", first(&plan.left, items_max), |out, change| {
@@ -101,6 +109,41 @@ pub fn write_plan_with(
         write_obstacle,
     )?;
     out.write_str("}\n")
+}
+
+/// Writes the ACLs that differ, and the encrypted znodes that were not compared, if there are any.
+fn write_acls(out: &mut impl Write, plan: &Plan, items_max: usize) -> fmt::Result {
+    let changed = plan.acls.changes.iter().map(|it| (it, true));
+    let reported = plan.acls.reported.iter().map(|it| (it, false));
+    let all: Vec<_> = changed.chain(reported).take(items_max).collect();
+    if !all.is_empty() {
+        list(out, "acls", &all, |out, (change, is_enforced)| {
+            out.write_str("{\"path\":")?;
+            string(out, change.path.as_str())?;
+            write_acl(out, "old", &change.old.acl)?;
+            write_acl(out, "new", &change.new)?;
+            write!(out, ",\"enforced\":{is_enforced}}}")
+        })?;
+    }
+    if plan.uncompared.is_empty() {
+        return Ok(());
+    }
+    list(
+        out,
+        "not_compared",
+        first(&plan.uncompared, items_max),
+        |out, glob| string(out, glob),
+    )
+}
+
+/// Writes a field that holds an ACL, without hashes.
+pub(super) fn write_acl(out: &mut impl Write, name: &str, acl: &Acl) -> fmt::Result {
+    write!(out, ",\"{name}\":[")?;
+    for (place, label) in acl.labels().iter().enumerate() {
+        out.write_str(if place > 0 { "," } else { "" })?;
+        string(out, label)?;
+    }
+    out.write_str("]")
 }
 
 /// Writes how many items are left out of each list besides the changes.
@@ -172,10 +215,11 @@ pub(super) fn list<W: Write, T>(
 
 fn write_change(
     out: &mut impl Write,
-    change: &Change,
-    (last_write, origin, is_conflict): (Option<LastWrite>, Option<Origin>, bool),
+    (plan, change): (&Plan, &Change),
+    (last_write, origin): (Option<LastWrite>, Option<Origin>),
     secrets: Secrets<'_>,
 ) -> fmt::Result {
+    let secrets = plan.secrets_at(change.path(), secrets);
     write!(out, "{{\"action\":\"{}\",\"path\":", change.action())?;
     string(out, change.path().as_str())?;
     match change {
@@ -214,7 +258,13 @@ fn write_change(
             last_write.mtime_ms, last_write.mzxid.0
         )?;
     }
-    if is_conflict {
+    if plan.secret.has(change.path()) {
+        out.write_str(",\"decrypted\":true")?;
+    }
+    if let Some(acl) = plan.acls.created.get(change.path()) {
+        write_acl(out, "acl", acl)?;
+    }
+    if plan.conflicts.contains(change.path()) {
         out.write_str(",\"conflict\":true")?;
     }
     if let Some(origin) = origin {

@@ -24,12 +24,20 @@ impl Change {
 }
 
 impl Plan {
+    /// Returns what the plan would revert: one mark for each znode whose data or ACL it changes.
+    pub fn marks(&self) -> Vec<Mark> {
+        let written: BTreeSet<&ZnodePath> = self.changes.iter().map(Change::path).collect();
+        let acls = self.acls.changes.iter().filter(|it| !written.contains(&it.path));
+        let data = self.changes.iter().map(Change::mark);
+        data.chain(acls.map(|it| it.mark())).collect()
+    }
+
     /// Leaves out all changes that revert something else than this, and those that can't be made without them.
     pub fn revert_only(&mut self, marks: &BTreeSet<Mark>) {
         let others = self
             .changes
             .iter()
-            .filter(|change| !marks.contains(&change.mark()));
+            .filter(|change| !marks.contains(&change.concealed(&self.secret).mark()));
         let others: Vec<ZnodePath> = others.map(|change| change.path().clone()).collect();
         self.leave(&others);
     }

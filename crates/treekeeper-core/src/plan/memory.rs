@@ -11,6 +11,7 @@ use crate::model::{DesiredTree, LiveTree};
 pub struct Memory {
     pub(super) compared: Option<Compared>,
     hashed: Option<TreeDigest>,
+    pub acls: super::acls::AclMemory,
 }
 
 /// Two trees, and what their comparison has shown.

@@ -7,12 +7,14 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use crate::model::secret::Neighbors;
-use crate::model::{DesiredTree, LiveTree};
+use crate::model::{DesiredTree, LiveTree, SecretPaths};
 
+pub mod acls;
 mod added;
 mod batch;
 mod between;
 mod budget;
+mod conceal;
 mod diff;
 mod digest;
 pub mod display;
@@ -94,6 +96,11 @@ pub struct Plan {
     pub conflicts: BTreeSet<ZnodePath>,
     /// What other znodes say about the data of changed ones, for masking.
     pub neighbors: BTreeMap<ZnodePath, Neighbors>,
+    pub acls: acls::AclPlan,
+    /// The znodes whose data are never shown: see [`Plan::concealed`].
+    pub secret: SecretPaths,
+    /// Globs of the znodes whose data are encrypted and were not compared.
+    pub uncompared: Vec<String>,
 }
 
 /// One write, with what it was planned against.
@@ -254,6 +261,8 @@ pub struct Counts {
     pub create: usize,
     pub set: usize,
     pub delete: usize,
+    /// ACLs of existing znodes.
+    pub acl: usize,
 }
 
 impl Counts {
@@ -265,6 +274,7 @@ impl Counts {
             create,
             set: kept - create,
             delete: changes.len() - kept,
+            acl: 0,
         }
     }
 }
@@ -272,7 +282,10 @@ impl Counts {
 impl Plan {
     /// Returns the number of changes of each kind.
     pub fn counts(&self) -> Counts {
-        Counts::of(&self.changes)
+        Counts {
+            acl: self.acls.changes.len(),
+            ..Counts::of(&self.changes)
+        }
     }
 
     /// Returns the creates, the sets and the deletes.
@@ -337,6 +350,11 @@ impl Plan {
 
     /// Returns whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
-        self.changes.is_empty()
+        self.changes.is_empty() && self.acls.changes.is_empty()
+    }
+
+    /// Returns whether it changes anything, or reports an ACL that differs.
+    pub fn has_differences(&self) -> bool {
+        !self.is_empty() || !self.acls.reported.is_empty()
     }
 }

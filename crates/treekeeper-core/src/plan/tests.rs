@@ -40,16 +40,12 @@ fn desired(nodes: &[(&str, &str)], keep: &[&str]) -> DesiredTree {
         }
     };
     let roots = Arc::new(names.map(|name| (name.into(), scope(name))).collect());
-    DesiredTree {
-        ownership: Default::default(),
-        tree,
-        roots,
-        mounted: Vec::new(),
-    }
+    DesiredTree::new(tree, roots)
 }
 
 fn live_node(data: &[u8], number: i64, ephemeral: bool) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(number as i32),
         czxid: Zxid(100 + number),

@@ -14,6 +14,8 @@ use crate::model::{DesiredNode, DesiredTree, NodeId, RootScope, RuleSource, Shar
 type TreeHash = [u8; 32];
 
 /// The digest of a desired tree, computed at most once. A clone shares it.
+///
+/// It is stored without a key, so it covers the ciphertext of encrypted files and never their plaintext.
 #[derive(Clone, Debug)]
 pub struct TreeDigest(Arc<Hashing>);
 
@@ -29,20 +31,21 @@ impl TreeDigest {
     /// Returns the digest of a tree, of which nothing is hashed yet.
     pub fn of(desired: &DesiredTree) -> TreeDigest {
         let tops = desired.tree.children(desired.tree.root());
-        TreeDigest::knowing(desired, tops.map(|_| OnceLock::new()).collect())
+        TreeDigest::knowing(desired.sealed(), tops.map(|_| OnceLock::new()).collect())
     }
 
     /// Returns the digest of another tree, with the hashes of the top-level nodes that it shares with this one.
     pub fn followed_by(&self, desired: &DesiredTree) -> TreeDigest {
         let known =
             |place: Option<usize>| place.map_or_else(OnceLock::new, |place| self.0.hashes[place].clone());
+        let desired = desired.sealed();
         let places = desired.tree.places_in(&self.0.desired.tree);
         TreeDigest::knowing(desired, places.into_iter().map(known).collect())
     }
 
-    fn knowing(desired: &DesiredTree, hashes: Vec<OnceLock<TreeHash>>) -> TreeDigest {
+    fn knowing(desired: DesiredTree, hashes: Vec<OnceLock<TreeHash>>) -> TreeDigest {
         TreeDigest(Arc::new(Hashing {
-            desired: desired.clone(),
+            desired,
             hashes,
             digest: OnceLock::new(),
         }))
@@ -83,6 +86,15 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
         if rule.source == RuleSource::Repository && rule.share != Share::MountIgnore {
             parts.add(rule.written.as_bytes());
             parts.add(rule.share.key().as_bytes());
+        }
+    }
+    for rule in &*desired.acl_rules {
+        parts.add(b"acl");
+        rule.paths
+            .iter()
+            .for_each(|glob| parts.add(glob.as_str().as_bytes()));
+        for (principal, permissions) in &rule.grant {
+            parts.add(format!("{principal}={permissions}").as_bytes());
         }
     }
     hashes.for_each(|hash| parts.add(&hash));
@@ -147,12 +159,7 @@ mod tests {
                 tree.add(parent, at.name(), node(data));
             }
             let roots = Arc::new([("a".into(), scope)].into());
-            let desired = DesiredTree {
-                ownership: Default::default(),
-                tree,
-                roots,
-                mounted: Vec::new(),
-            };
+            let desired = DesiredTree::new(tree, roots);
             TreeDigest::of(&desired).force().to_owned()
         };
         let all = [

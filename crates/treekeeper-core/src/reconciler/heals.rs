@@ -129,7 +129,8 @@ impl Heals {
     /// Forgets what was healed at the znodes that a sync has changed: their new values have not been contested.
     pub fn deployed(&mut self, plan: &Plan) {
         let changed: BTreeSet<&ZnodePath> = plan.changes.iter().map(|change| change.path()).collect();
-        self.done.retain(|path, _| !changed.contains(path));
+        self.done
+            .retain(|path, _| !changed.contains(path) && plan.acls.change_at(path).is_none());
     }
 
     /// Returns the znodes that the data of [`HEALS_PATH`] say are no longer healed.
@@ -151,8 +152,7 @@ impl Heals {
         self.done
             .retain(|_, healed| now.saturating_sub(healed.last) < REMEMBERED);
         let mut verdict = Verdict::default();
-        for change in &plan.changes {
-            let mark = change.mark();
+        for mark in plan.marks() {
             let due = match self.done.get(&mark.0) {
                 Some(healed) if healed.is_contested() => {
                     verdict.contested.push(mark.0.clone());

@@ -89,6 +89,9 @@ pub enum LiveWord {
     Same,
     Differs,
     Missing,
+    /// The file is encrypted, and could not be decrypted.
+    #[serde(rename = "not-compared")]
+    NotCompared,
 }
 
 /// A property of the znode.
@@ -306,6 +309,7 @@ impl DefinedReport {
             _ if self.owner.is_some() => "",
             LiveWord::Same => "live    matches the files\n",
             // A difference from something that is not deployed is not drift.
+            LiveWord::NotCompared => "live    encrypted, not compared\n",
             LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    differs\n",
             LiveWord::Differs => {
                 "live    differs: `treekeeper plan` shows how, `treekeeper sync --repair` repairs it\n"

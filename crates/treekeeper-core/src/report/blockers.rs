@@ -79,6 +79,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         Blocker::Vetoed { output, .. } => output.clone(),
         Blocker::NotConverged { .. }
         | Blocker::Absent(_)
+        | Blocker::Acl { .. }
         | Blocker::Drift(_)
         | Blocker::NoBackup { .. }
         | Blocker::History { .. }

@@ -5,6 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
+use super::counted::and_acls;
 use crate::model::Revision;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::operation::{Outcome, Receipt};
@@ -58,6 +59,9 @@ struct DriftCounts {
     /// The last two, as what others did.
     created: usize,
     deleted: usize,
+    /// ACLs that differ from their rules, if any do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    acls: Option<usize>,
 }
 
 impl Serialize for Drift {
@@ -71,6 +75,7 @@ impl Serialize for Drift {
                 extra: counts.delete,
                 created: counts.delete,
                 deleted: counts.create,
+                acls: Some(counts.acl).filter(|count| *count > 0),
             }),
         };
         counts.serialize(serializer)
@@ -81,7 +86,10 @@ impl Drift {
     /// Returns the drift that a plan of the deployed commit shows.
     pub fn measured(receipt: &Receipt) -> Drift {
         match (&receipt.outcome, &receipt.plan) {
-            (Outcome::Planned, Some(plan)) => Drift::Known(plan.counts()),
+            (Outcome::Planned, Some(plan)) => Drift::Known(Counts {
+                acl: plan.acls.differing(),
+                ..plan.counts()
+            }),
             (Outcome::Failed(failure), _) => Drift::Unknown(NoDrift::Failed(failure.message.clone())),
             _ => Drift::Unknown(NoDrift::Unplannable),
         }
@@ -97,8 +105,11 @@ impl Drift {
         match self {
             Drift::Unknown(reason) => format!("unknown: {reason}"),
             Drift::Known(counts) => format!(
-                "{} changed, {} missing, {} extra",
-                counts.set, counts.create, counts.delete
+                "{} changed, {} missing, {} extra{}",
+                counts.set,
+                counts.create,
+                counts.delete,
+                and_acls(counts.acl)
             ),
         }
     }
@@ -108,6 +119,10 @@ impl Drift {
         let repair = match (self, is_behind) {
             (Drift::Known(_), _) if !self.is_found() => return "none".to_owned(),
             (Drift::Unknown(_), _) => "",
+            // Whether a sync changes ACLs depends on the machine that runs it.
+            (Drift::Known(counts), _) if counts.create + counts.set + counts.delete == 0 => {
+                "; `treekeeper diff` shows the ACLs"
+            }
             (Drift::Known(_), true) => "; `treekeeper sync` repairs it and deploys the branch",
             (Drift::Known(_), false) => "; `treekeeper sync --repair` repairs it",
         };

@@ -9,7 +9,7 @@ use strum::IntoStaticStr;
 use super::counted;
 use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
 use crate::model::secret::has_secrets;
-use crate::model::{LiveTree, NodeId, ZnodePath, printable};
+use crate::model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 
 /// The server refuses to delete these, whatever their ACLs say.
 const PERMANENT: [&str; 3] = ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
@@ -57,7 +57,7 @@ impl Exposure {
         tree: &LiveTree,
         start: NodeId,
         acls: &BTreeMap<ZnodePath, Acl>,
-        secret_names: &[String],
+        (secret_names, decrypted): (&[String], &SecretPaths),
     ) -> Exposure {
         let anyone = |path: &ZnodePath| acls.get(path).map_or(0, Acl::of_anyone);
         let nodes: Vec<(NodeId, ZnodePath)> = tree.walk_from(start).map(|id| (id, tree.path(id))).collect();
@@ -78,7 +78,9 @@ impl Exposure {
             let (node, granted) = (tree.content(*id), anyone(path));
             if node.is_unread() || !acls.contains_key(path) {
                 found.unreadable.push(path.as_str().to_owned());
-            } else if granted & READ != 0 && has_secrets(path, &node.data, secret_names) {
+            } else if granted & READ != 0
+                && (decrypted.has(path) || has_secrets(path, &node.data, secret_names))
+            {
                 found.secrets.push(path.as_str().to_owned());
             }
             let changes = [

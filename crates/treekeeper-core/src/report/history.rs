@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::counted;
+use super::counted::and_acls;
 use crate::model::history::{Entry, Kind, Recorded};
 use crate::model::{listed, printable};
 
@@ -48,6 +49,9 @@ pub struct KnownDeployment {
     pub changed: usize,
     /// The number of znodes.
     pub deleted: usize,
+    /// How many ACLs it changed.
+    #[serde(default)]
+    pub acls: usize,
     pub duration_ms: i64,
     /// The time from the deployment until its last host ran it; absent without hosts, or if they did not converge.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -165,6 +169,7 @@ impl KnownDeployment {
             at: entry.at.clone(),
             by: entry.by.clone(),
             kind: entry.kind,
+            acls: entry.acls,
             created: entry.created,
             changed: entry.changed,
             deleted: entry.deleted,
@@ -230,10 +235,11 @@ impl KnownDeployment {
     /// Returns how much it changed, as the line below its changes.
     fn sum(&self) -> String {
         format!(
-            "{} created, {} changed, {} deleted in {}.",
+            "{} created, {} changed, {} deleted{} in {}.",
             self.created,
             self.changed,
             self.deleted,
+            and_acls(self.acls),
             took(self.duration_ms)
         )
     }
@@ -265,7 +271,13 @@ impl Deployment {
             plain(&known.commit.chars().take(12).collect::<String>()),
             plain(&known.at),
             known.kind_text(),
-            format!("+{} ~{} -{}{saved}", known.created, known.changed, known.deleted),
+            format!(
+                "+{} ~{} -{}{}{saved}",
+                known.created,
+                known.changed,
+                known.deleted,
+                and_acls(known.acls)
+            ),
             took(known.duration_ms),
             plain(&known.by),
         ])

@@ -177,7 +177,10 @@ fn left_out(all: usize, shown: usize, noun: &str, out: &mut String) {
 }
 
 fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String) {
-    let is_reported_already = plan.is_empty() && plan.spared.is_empty() && plan.orphans.is_empty();
+    let is_reported_already = !plan.has_differences()
+        && plan.uncompared.is_empty()
+        && plan.spared.is_empty()
+        && plan.orphans.is_empty();
     if is_reported_already {
         return;
     }

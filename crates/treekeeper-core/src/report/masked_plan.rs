@@ -102,9 +102,9 @@ impl MaskedPlan {
             .map(|plan| summary(plan, &self.receipt.batches))
     }
 
-    /// Returns the number of its changes.
+    /// Returns the number of its changes and of the ACLs that differ.
     pub fn count(&self) -> usize {
-        self.plan.changes.len()
+        self.plan.changes.len() + self.plan.acls.differing()
     }
 
     /// Returns its changes in the order in which people read them.

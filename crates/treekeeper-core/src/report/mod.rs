@@ -4,6 +4,7 @@
 //! happened. Only this module and `explain` name commands and flags; colours, folding and streams are up to
 //! the shell. Programs read the types through serde; printed JSON has sorted keys.
 
+pub mod acl_rules;
 pub mod activity;
 mod age;
 pub mod audit;

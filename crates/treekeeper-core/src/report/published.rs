@@ -62,6 +62,7 @@ struct Counts {
     created: usize,
     changed: usize,
     deleted: usize,
+    acls_changed: usize,
 }
 
 impl PublishedPlan {
@@ -83,8 +84,7 @@ impl PublishedPlan {
 
     /// Returns whether anything would change.
     pub fn differs(&self) -> bool {
-        self.plan
-            .is_some_and(|plan| plan.counts.created + plan.counts.changed + plan.counts.deleted > 0)
+        self.plan.is_some_and(|plan| plan.counts != Counts::default())
     }
 
     /// Returns the plan as text, and what it was made against; all of it is safe to print.

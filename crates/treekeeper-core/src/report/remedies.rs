@@ -117,8 +117,27 @@ fn lifting(lift: &Lift, command: Command) -> String {
         }
         (Lift::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
              configuration".to_owned(),
+        (Lift::Principal | Lift::AclScope | Lift::Lockout | Lift::Admin | Lift::Identities | Lift::WorldReadable(_), _) => {
+            of_acls(lift, typed)
+        }
         (Lift::FirstSync(roots), _) => first_sync(roots, command),
         (Lift::DeleteBudget(planned), _) => delete_budget(*planned, command),
+    }
+}
+
+fn of_acls(lift: &Lift, typed: &str) -> String {
+    match lift {
+        Lift::Principal => "correct the rule, or define the principal in [acl.principals] of the machine configuration".to_owned(),
+        Lift::AclScope => "correct the rule, or add the path to `scope` in [acl] of the machine configuration".to_owned(),
+        Lift::Lockout => "grant `self = \"cdrwa\"`, and check that `self` includes the identity that `treekeeper doctor` shows".to_owned(),
+        Lift::Admin => "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule".to_owned(),
+        Lift::Identities => format!("list every identity of treekeeper under `self` in [acl.principals]; to remove one, run `{typed} --adopt`"),
+        Lift::WorldReadable(Some(with)) => format!(
+            "close the znode with an [[acl.rule]] (an existing one needs `mode = \"enforce\"` in [acl]), or set \
+             `allow_world_readable = true` in [decrypt.{}]",
+            printable(with)
+        ),
+        _ => "replace or delete the data first".to_owned(),
     }
 }
 
@@ -343,7 +362,9 @@ fn fixing(fix: &Fix) -> &'static str {
              it in [auth]"
         }
         Fix::Quota => "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it",
-        Fix::Acl => "check `acl` in [auth]: the server does not recognize one of its schemes or ids",
+        Fix::Acl => {
+            "check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes or ids"
+        }
         Fix::Znode => "create it first, or correct the path",
         Fix::Value => "make the value smaller",
         Fix::ClusterVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
@@ -371,6 +392,9 @@ fn fixing(fix: &Fix) -> &'static str {
         Fix::Commit => "pass a commit: `treekeeper blame PATH --revision REV`",
         Fix::TreeDirectory => {
             "pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case"
+        }
+        Fix::Decryption => {
+            "nothing was written; check the program and its key in [decrypt.NAME] of the machine configuration"
         }
         Fix::MirrorPlace => "pass --tree-directory DIR",
         Fix::SecretPlace => {

@@ -29,6 +29,10 @@ pub struct Changes {
 struct OptionalChanges {
     /// The znodes that must not be deleted, and would be.
     protected: Vec<Protected>,
+    /// The ACLs of existing znodes that differ from their rules.
+    acls: Vec<AclChange>,
+    /// The znodes whose data is encrypted and was not compared; `PATH/**` stands for a subtree.
+    not_compared: Vec<String>,
     /// How many znodes keep their drift.
     drift_kept: usize,
     /// The znodes that keep their drift.
@@ -60,6 +64,26 @@ struct Counts {
     /// Use `deleted`.
     #[schemars(extend("deprecated" = true))]
     delete: usize,
+    #[serde(flatten)]
+    optional: Option<AclCounts>,
+}
+
+#[derive(JsonSchema)]
+struct AclCounts {
+    /// The ACLs that the plan changes.
+    acls_changed: usize,
+    /// The ACLs that differ from their rules and are not changed.
+    acls_reported: usize,
+}
+
+/// Entries are written as `SCHEME:ID:PERMISSIONS`, without the hashes of digests.
+#[derive(JsonSchema)]
+struct AclChange {
+    path: String,
+    old: Vec<String>,
+    new: Vec<String>,
+    /// Whether the plan changes it.
+    enforced: bool,
 }
 
 #[derive(JsonSchema)]
@@ -73,6 +97,10 @@ struct Change {
 
 #[derive(JsonSchema)]
 struct OptionalChange {
+    /// Whether the znode holds decrypted data, or once did; its properties are then left out.
+    decrypted: bool,
+    /// The ACL of a new znode, unless it is left to `auth.acl`.
+    acl: Vec<String>,
     properties: Vec<PropertyChange>,
     /// How many properties stay.
     unchanged: usize,

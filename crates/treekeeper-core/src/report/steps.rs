@@ -24,6 +24,10 @@ pub fn step(request: &Request) -> String {
         Request::Prepare { .. } => "creating any missing znodes that a sync needs".to_owned(),
         Request::AcquireLock(..) => "acquiring the cluster lock, then rereading the cluster".to_owned(),
         Request::Observe(scope) => observe(scope),
+        Request::Survey(_) => {
+            "asking the server for our identity, and reading the znodes in the ACL scope".to_owned()
+        }
+        Request::ReadAcls(paths) => format!("reading {}", counted(paths.len(), "ACL")),
         Request::Approve(_) => "running the [[before_sync]] commands on the plan".to_owned(),
         Request::ReadStore(_) => {
             "listing the backups, and reading the ACLs of the znodes to back up".to_owned()

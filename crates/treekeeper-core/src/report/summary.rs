@@ -1,6 +1,6 @@
 //! The sentences that end a command with what was done.
 
-use super::counted;
+use super::counted::{and_acls, counted};
 use super::line::Line;
 use crate::model::{listed, printable};
 use crate::operation::{Outcome, Receipt};
@@ -29,8 +29,10 @@ pub fn changes(receipt: &Receipt, shown_max: usize) -> Vec<Line> {
         };
         Line::Text(format!("{sign} {}", escaped(change.path().as_str())))
     };
-    let shown = plan.for_reading().take(shown_max).map(line);
-    let more = plan.changes.len().saturating_sub(shown_max);
+    let acls = plan.acls.changes.iter();
+    let acls = acls.map(|change| Line::Text(format!("~ {} (ACL)", escaped(change.path.as_str()))));
+    let shown = plan.for_reading().map(line).chain(acls).take(shown_max);
+    let more = (plan.changes.len() + plan.acls.changes.len()).saturating_sub(shown_max);
     let more = (more > 0).then(|| Line::Text(format!("and {}: -v lists all", counted(more, "more znode"))));
     shown.chain(more).collect()
 }
@@ -61,6 +63,12 @@ pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
         .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
     lines.extend(drift.map(|text| Line::Text(format!("note: {text}"))));
     lines.extend(restricted(receipt).into_iter().map(Line::Text));
+    if let count @ 1.. = plan.acls.reported.len() {
+        let acls = counted(count, "ACL");
+        lines.push(Line::Text(format!(
+            "note: the rules are not enforced for {acls}; `treekeeper diff` shows the differences"
+        )));
+    }
     lines.extend(orphans(&plan.orphans));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
@@ -164,7 +172,13 @@ pub fn same_tree(receipt: &Receipt) -> Option<String> {
 
 /// Returns `Synced to 0defaced: 2 created, 1 changed, 0 deleted in 1 transaction.`
 pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
-    let Counts { create, set, delete } = plan.counts();
+    let Counts {
+        create,
+        set,
+        delete,
+        acl,
+    } = plan.counts();
+    let acls = and_acls(acl) + if acl > 0 { " set" } else { "" };
     let revision = receipt
         .revision
         .as_ref()
@@ -175,5 +189,5 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         1 => " in 1 transaction".to_owned(),
         several => format!(" in {several} transactions"),
     };
-    format!("{verb}{revision}: {create} created, {set} changed, {delete} deleted{transactions}.")
+    format!("{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}.")
 }

@@ -51,9 +51,14 @@ impl Snapshot {
         mut live: LiveTree,
     ) -> Snapshot {
         let all: Vec<NodeId> = live.walk().collect();
+        let decrypted = cluster.state.decrypted();
         for id in all {
+            // The file holds the key, so even a hash would let a weak secret be guessed.
+            let is_decrypted = !decrypted.is_empty() && decrypted.has(&live.path(id));
             let content = live.content_mut(id);
-            content.data = redaction.over(&content.data).into();
+            content.data = redaction
+                .over(if is_decrypted { &[] } else { &content.data })
+                .into();
         }
         Snapshot {
             taken,

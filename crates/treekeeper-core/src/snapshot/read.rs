@@ -220,6 +220,7 @@ fn content(node: &Fields<'_>) -> Result<LiveNode, SnapshotError> {
     Ok(LiveNode {
         data: data.into(),
         version: node.version("version")?,
+        acl_version: 0,
         czxid: Zxid(node.number("czxid")?),
         mzxid: Zxid(0),
         mtime_ms: 0,

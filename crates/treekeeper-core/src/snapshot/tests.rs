@@ -15,6 +15,7 @@ const CANARY: &str = "canary-7f3a";
 
 fn node(data: &[u8], czxid: i64) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(3),
         czxid: Zxid(czxid),
@@ -221,12 +222,7 @@ fn desired(data: &str) -> DesiredTree {
     let crm = tree.add(tree.root(), "crm", content(data.as_bytes()));
     tree.add(crm, "raw", content(b"\xff\x00"));
     let roots = [("crm".into(), RootScope::Trim)];
-    DesiredTree {
-        ownership: Default::default(),
-        tree,
-        roots: Arc::new(roots.into()),
-        mounted: Vec::new(),
-    }
+    DesiredTree::new(tree, Arc::new(roots.into()))
 }
 
 #[test]

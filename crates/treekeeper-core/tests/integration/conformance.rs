@@ -301,6 +301,7 @@ fn decode_case(case: &Case) -> Verdict {
 
 fn live(data: Vec<u8>, ephemeral: bool) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(0),
         czxid: Zxid(1),

@@ -252,6 +252,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Drift(_) => "drift",
         Blocker::NoBackup { .. } => "no-backup",
         Blocker::Vetoed { .. } => "before-sync",
+        Blocker::Acl { .. } => "acl-rule",
     }
 }
 

@@ -23,6 +23,7 @@ fn files() -> impl Strategy<Value = Bytes> {
 
 fn node(data: &[u8], number: usize) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(number as i32),
         czxid: Zxid(1 + number as i64),

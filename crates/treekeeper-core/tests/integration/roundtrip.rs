@@ -18,6 +18,7 @@ use treekeeper_core::treefile::{
 
 fn live(data: Vec<u8>) -> LiveNode {
     LiveNode {
+        acl_version: 0,
         data: data.into(),
         version: DataVersion(0),
         czxid: Zxid(1),

@@ -184,6 +184,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::NoFiles { .. }
             | Blocker::Drift(_)
             | Blocker::NoBackup { .. }
+            | Blocker::Acl { .. }
             | Blocker::Vetoed { .. } => {}
         }
     }
@@ -380,6 +381,7 @@ fn context(scene: &Rc<Scene>) -> Context {
             ..BackupRules::default()
         },
         before_sync: Vec::new(),
+        acl: Default::default(),
         hosts: match scene.are_hosts_over.get() {
             true => HostRules::default(),
             false => setting.hosts.clone(),

@@ -209,6 +209,9 @@ impl Driver<'_> {
                 world.with_checker(|checker| checker.observe_ends(self.number));
                 Answer::Observed(Box::new(observed))
             }
+            Request::Survey(_) | Request::ReadAcls(_) => {
+                unreachable!("only the commits of `acl_phase` have ACL rules")
+            }
             Request::Approve(_) => Answer::Done,
             Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),

@@ -1,7 +1,7 @@
 //! A treekeeper process: its session, faults around a request, and how it reads trees.
 
 mod mishap;
-mod read;
+pub(crate) mod read;
 mod recall;
 mod remembered;
 mod session;

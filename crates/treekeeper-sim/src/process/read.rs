@@ -59,7 +59,7 @@ impl Session {
     }
 }
 
-fn request(batch: &Batch) -> Request {
+pub fn request(batch: &Batch) -> Request {
     let read = |(what, path): (What, &str)| match what {
         What::Children => Reads::Children(path.to_owned()),
         What::Data { .. } | What::Guess(_) => Reads::Data(path.to_owned()),

@@ -8,6 +8,7 @@ pub fn live_tree(desired: &DesiredTree, step: usize) -> LiveTree {
     desired.tree.clone().map(|node| {
         number += 1;
         LiveNode {
+            acl_version: 0,
             data: if number % step == 0 {
                 b"{}".as_slice().into()
             } else {

@@ -8,6 +8,7 @@
 // A baseline that cannot be measured is a broken benchmark, and ends it.
 #![allow(clippy::unwrap_used)]
 
+mod acls;
 mod agents;
 mod crowd;
 mod daemon;
@@ -49,10 +50,11 @@ const ZNODES: usize = 100_000;
 const RUNS: usize = 5;
 
 /// The parts that can be measured alone, in their order.
-const PARTS: [&str; 13] = [
+const PARTS: [&str; 14] = [
     "language",
     "apply",
     "read",
+    "acls",
     "sync",
     "kinds",
     "growth",
@@ -165,6 +167,9 @@ fn measure_all(options: &Options, report: &mut Report) {
     let desired = language::desired(&language::source(text));
     if is_wanted("apply") {
         server::apply(&options.often(), &zookeeper, &desired, "", report);
+    }
+    if is_wanted("acls") {
+        acls::check(options, &zookeeper.chroot(), &desired, report);
     }
     let (read, sync) = (is_wanted("read"), is_wanted("sync"));
     if read || sync {

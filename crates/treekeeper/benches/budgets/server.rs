@@ -56,6 +56,7 @@ pub fn context(chroot_bytes: usize) -> Context {
     Context {
         backup: Default::default(),
         before_sync: Vec::new(),
+        acl: Default::default(),
         sync_id: "0".repeat(32),
         actor: "bench".to_owned(),
         lock_wait: std::time::Duration::ZERO,
@@ -124,7 +125,7 @@ fn batches(plan: &Plan, connect: &str) -> Vec<std::ops::Range<usize>> {
 }
 
 /// Returns the seconds of sending the transactions of a first sync, and nothing else of it.
-fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
+pub fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
     let runtime = runtime();
     let session = runtime
         .block_on(Session::open(&session_options(connect)))

@@ -9,22 +9,19 @@ use treekeeper_core::layer::{self, Declared, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::history::Entry;
 use treekeeper_core::model::remedy::Look;
-use treekeeper_core::model::secret::Neighbors;
 use treekeeper_core::model::{
-    DesiredTree, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath, decode,
-    file_path, printable, utc,
+    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
+    decode, file_path, printable, utc,
 };
 use treekeeper_core::operation::{KnownCommits, Timestamp};
-use treekeeper_core::plan::display::property_text;
-use treekeeper_core::plan::text_view::numbered_lines;
-use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
-    PropertyReport, UndefinedProperty, UndefinedWord, UndefinedZnode,
+    UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
 use treekeeper_core::report::counted;
 use treekeeper_core::treefile::{self, FileTree};
 
+use super::both::{Both, is_sealed};
 pub use super::looked::Looked;
 use super::problem::Problem;
 use crate::engine::{RepositorySettings, RepositorySource};
@@ -80,7 +77,7 @@ pub fn blame(
         };
         others.insert(0, std::mem::replace(&mut place_of_value, value));
     }
-    let both = Both::new(path, &desired, live, reading.secret_names);
+    let both = Both::new(looked, &desired, live, reading.secret_names);
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&looked.cluster, &looked.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
@@ -90,7 +87,7 @@ pub fn blame(
             &place(&origin),
         ),
         properties: match property {
-            None => both.written(&found),
+            None => both.written(&found, place),
             Some(_) => Vec::new(),
         },
         path: path.as_str().to_owned(),
@@ -118,7 +115,11 @@ fn parsed(
         Problem::error(format!("the tree files of {revision:.12} have {shown}"))
             .with_remedy(Look::Files(format!("{revision:.12}")))
     };
-    let with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
+    let mut with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
+    let mut vault = repository.decrypters().vault(&settings.encrypted);
+    with_values
+        .iter_mut()
+        .for_each(|rules| vault.seal_values(&mut rules.files));
     let rules = with_values.as_ref().unwrap_or(rules);
     let read = layer::read(&files, rules);
     let (Some(desired), true) = (read.0, read.1.is_empty()) else {
@@ -130,9 +131,12 @@ fn parsed(
     let desired = match mounts.is_empty() {
         true => desired,
         false => repository
-            .mount(revision, desired, mounts.clone(), rules)?
+            .mount(revision, desired, mounts.clone(), (rules, &mut vault))?
             .map_err(|found| invalid(found.len()))?,
     };
+    let desired = vault
+        .open(desired, &rules.layer_limits)
+        .map_err(|found| invalid(found.len()))?;
     let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
     Ok((
         files.into_iter().map(parse).collect(),
@@ -157,6 +161,9 @@ fn place_in_mount(
     (rules, revision): (&Rules, &Revision),
     repository: &mut RepositorySource,
 ) -> Result<(String, usize, Blamed), Problem> {
+    if let Some(Encrypted { file, .. }) = desired.encrypted.get(path) {
+        return Ok((file.clone(), 1, repository.last_change(revision, file)?));
+    }
     let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
     if mount.layout == Layout::Leaves {
         let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
@@ -204,6 +211,7 @@ fn of_mount(
         deployed: deployed(&looked.cluster, &looked.history, repository, &blamed)?,
         live: match &looked.live {
             None => LiveWord::Missing,
+            Some(_) if is_sealed(desired, path) => LiveWord::NotCompared,
             Some(live) if Some(&live.data) == data => LiveWord::Same,
             Some(_) => LiveWord::Differs,
         },
@@ -214,7 +222,7 @@ fn of_mount(
             .map(OwnerReport::of)
             .filter(OwnerReport::has_data),
         properties: Vec::new(),
-        besides: Both::new(path, desired, live, &rules.secret_names).besides(|_| false, &place),
+        besides: Both::new(looked, desired, live, &rules.secret_names).besides(|_| false, &place),
         path: path.as_str().to_owned(),
         key: None,
         commit: revision.as_str().to_owned(),
@@ -245,110 +253,6 @@ fn origin_of(found: &NodeOrigins, key: Option<&Text>) -> Option<Found> {
             ))
         }
     }
-}
-
-/// A znode in the files and in the live tree.
-struct Both<'a> {
-    path: &'a ZnodePath,
-    desired: Option<Properties>,
-    live: Option<Properties>,
-    secrets: Secrets<'a>,
-}
-
-impl<'a> Both<'a> {
-    fn new(
-        path: &'a ZnodePath,
-        desired: &DesiredTree,
-        live: Option<Properties>,
-        secret_names: &'a [String],
-    ) -> Both<'a> {
-        let data_at = |path: &ZnodePath| {
-            desired
-                .tree
-                .find(path)
-                .map(|id| &desired.tree.content(id).data[..])
-        };
-        Both {
-            path,
-            desired: data_at(path).map(|data| decode(data).into_properties()),
-            live,
-            secrets: Secrets::Masked(secret_names).beside(Some(&Neighbors::of(path, data_at))),
-        }
-    }
-
-    /// Compares the property, or all of them if there is no key.
-    fn compared(&self, key: Option<&Text>) -> LiveWord {
-        let (Some(desired), Some(live)) = (&self.desired, &self.live) else {
-            return LiveWord::Missing;
-        };
-        let same = match key {
-            None => desired == live,
-            Some(key) => match value_of(live, key) {
-                None => return LiveWord::Missing,
-                live => live == value_of(desired, key),
-            },
-        };
-        match same {
-            true => LiveWord::Same,
-            false => LiveWord::Differs,
-        }
-    }
-
-    /// Returns a property as a plan shows it.
-    fn text(&self, key: &Text, value: &Value) -> String {
-        let options = DisplayOptions {
-            secrets: self.secrets,
-            ..DisplayOptions::default()
-        };
-        let versions: Vec<_> = self
-            .desired
-            .iter()
-            .chain(&self.live)
-            .map(Properties::entries)
-            .collect();
-        property_text(self.path, (key, value), &versions, &options)
-    }
-
-    fn report(&self, key: &Text, place: PlaceReport) -> PropertyReport {
-        let text = |properties: &Option<Properties>| {
-            let value = value_of(properties.as_ref()?, key)?;
-            Some(self.text(key, value))
-        };
-        PropertyReport {
-            key: key.to_str_lossy().into_owned(),
-            place,
-            text: text(&self.desired).unwrap_or_default(),
-            live: (self.compared(Some(key)), text(&self.live)),
-            lines: [&self.desired, &self.live].map(|properties| {
-                // Other properties can make one of them secret; raw data have no others.
-                match properties.as_ref()?.entries() {
-                    [] => Some(Vec::new()),
-                    [(own, value)] if own == key => numbered_lines(key, value, self.secrets.at(self.path)),
-                    _ => None,
-                }
-            }),
-        }
-    }
-
-    /// Returns the properties that have a line of their own.
-    fn written(&self, found: &NodeOrigins) -> Vec<PropertyReport> {
-        let properties = found.properties.iter();
-        let reports = properties.map(|property| self.report(&property.key, place(&property.origin)));
-        reports.collect()
-    }
-
-    /// Returns the properties without a line of their own.
-    fn besides(&self, has_line: impl Fn(&Text) -> bool, place: &PlaceReport) -> Vec<PropertyReport> {
-        let both = self.desired.iter().chain(&self.live);
-        let keys: BTreeSet<&Text> = both.flat_map(Properties::iter).map(|(key, _)| key).collect();
-        let without = keys.into_iter().filter(|key| !has_line(key));
-        without.map(|key| self.report(key, place.clone())).collect()
-    }
-}
-
-fn value_of<'a>(properties: &'a Properties, key: &Text) -> Option<&'a Value> {
-    let found = properties.iter().find(|(known, _)| known == key);
-    found.map(|(_, value)| value)
 }
 
 /// Returns the deployment that first brought the commit. The history keeps only the last hundred; if the

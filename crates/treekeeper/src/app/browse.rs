@@ -4,7 +4,7 @@ use treekeeper_core::model::LiveTree;
 use treekeeper_core::model::backup::is_backup;
 use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::Neighbors;
+use treekeeper_core::model::secret::{MASK, Neighbors};
 use treekeeper_core::model::{LiveNode, NodeData, Tree, ZnodePath, decode, printable};
 use treekeeper_core::model::{Ownership, Revision};
 use treekeeper_core::operation::{Depth, Scope};
@@ -55,7 +55,11 @@ pub async fn znode(
     let found = zk::look_at(session, path).await?;
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
-    let shown = if is_backup(path) { &[] } else { &found.data[..] };
+    let shown = match () {
+        () if is_backup(path) => &[],
+        () if state.is_some_and(|state| state.decrypted.has(path)) => MASK.as_bytes(),
+        () => &found.data[..],
+    };
     let scope = Scope::new(Vec::new(), Neighbors::paths(path));
     let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
     let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
@@ -162,10 +166,11 @@ pub async fn search(session: &Session, text: &str, secret_names: &[String]) -> R
     let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
     let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
     let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
-    let wanted = text.to_lowercase();
+    let (wanted, decrypted) = (text.to_lowercase(), zk::decrypted(session).await?);
     let has_it = |text: &str| text.to_lowercase().contains(&wanted);
     let found = |node: &LiveNode, path: ZnodePath| {
-        let lines = property_lines(&path, &node.data, secrets_in(&tree, &path, secret_names)).into_iter();
+        let data = if decrypted.has(&path) { &[] } else { &node.data[..] };
+        let lines = property_lines(&path, data, secrets_in(&tree, &path, secret_names)).into_iter();
         let property = lines.map(|(_, line)| line).find(|line| has_it(line));
         (property.is_some() || has_it(path.as_str())).then(|| Hit {
             path: path.as_str().to_owned(),

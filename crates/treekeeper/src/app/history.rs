@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::backup::PartName;
 use treekeeper_core::model::history::Recorded;
 use treekeeper_core::model::remedy::Look;
@@ -61,6 +62,8 @@ pub struct Chosen {
     commit: Option<Revision>,
     /// `None` if it was the first.
     before: Option<Revision>,
+    /// The znodes whose data are not shown.
+    secret: SecretPaths,
 }
 
 /// Finds a deployment by the number that the history lists it with.
@@ -75,6 +78,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<Chosen, Problem> {
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Look::History)
     })?;
+    chosen.secret = zk::decrypted(session).await?;
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
         let saved = zk::read_index(session, &stored, number)
@@ -108,6 +112,7 @@ fn choose(recorded: &[Recorded], number: u64) -> Option<Chosen> {
         },
         deployment,
         before,
+        secret: SecretPaths::default(),
     })
 }
 
@@ -125,7 +130,7 @@ pub fn changes(chosen: &Chosen, repository: &Repository, rules: Rules) -> Result
     let before = before
         .map(|before| tree(before, repository, &rules))
         .transpose()?;
-    Ok(between(before, &after))
+    Ok(between(before, &after, chosen.secret.clone()))
 }
 
 fn tree(commit: &Revision, repository: &Repository, rules: &Arc<Rules>) -> Result<DesiredTree, Problem> {

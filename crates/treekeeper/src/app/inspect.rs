@@ -4,10 +4,12 @@
 
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
+use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::links::{self, LinkError};
 use treekeeper_core::model::secret::{has_secrets, mask_tree};
 use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_core::operation::Scope;
+use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
 use treekeeper_core::treefile::{Exported, LeftOut, ParseLimits, PrintOptions, export, live_to_json, print};
 
@@ -18,6 +20,7 @@ use crate::zk::{self, ReadMethod, Session, ZkError};
 pub struct Subtree {
     tree: LiveTree,
     path: ZnodePath,
+    decrypted: SecretPaths,
 }
 
 impl Subtree {
@@ -32,7 +35,13 @@ impl Subtree {
             .is_some_and(|node| !tree.content(node).is_unread());
         if is_there {
             let path = path.clone();
-            return Ok(Subtree { tree, path });
+            // It is read last: a sync lists a znode there before it writes its data.
+            let decrypted = zk::decrypted(session).await?;
+            return Ok(Subtree {
+                tree,
+                path,
+                decrypted,
+            });
         }
         if path.is_root() {
             return Err(ZkError::NoChroot(session.chroot().to_owned()).into());
@@ -42,7 +51,7 @@ impl Subtree {
 
     /// Masks the secrets in it; these names look secret besides the built-in ones.
     pub fn mask(&mut self, secret_names: &[String]) {
-        mask_tree(&mut self.tree, secret_names);
+        mask_tree(&mut self.tree, secret_names, &self.decrypted);
     }
 
     /// Returns the subtree as people read it.
@@ -86,6 +95,34 @@ impl Subtree {
         })
     }
 
+    /// Returns the znodes in it that hold decrypted data.
+    pub fn decrypted(&self) -> Vec<ZnodePath> {
+        let all = self
+            .tree
+            .walk_from(self.node())
+            .filter(|_| !self.decrypted.is_empty());
+        all.map(|id| self.tree.path(id))
+            .filter(|path| self.decrypted.has(path))
+            .collect()
+    }
+
+    /// Reads the ACLs, and returns rules that describe them.
+    ///
+    /// # Errors
+    /// A lost session.
+    pub async fn acl_rules(&self, session: &Session) -> Result<ExportedRules, Problem> {
+        let nodes = self.tree.walk_from(self.node());
+        let lasting = nodes.filter(|id| self.tree.content(*id).ephemeral_owner.is_none());
+        let mut paths: Vec<ZnodePath> = lasting.map(|id| self.tree.path(id)).collect();
+        paths.retain(|path| !path.is_root() && (!path.is_reserved() || self.path.is_reserved()));
+        let found = zk::found_acls(session, &paths).await?;
+        let own = zk::survey(session, Scope::default())
+            .await?
+            .session
+            .unwrap_or_default();
+        Ok(ExportedRules::of(paths.into_iter().zip(found), &own))
+    }
+
     /// Reads the ACLs, and returns what anyone may do here.
     ///
     /// # Errors
@@ -94,7 +131,12 @@ impl Subtree {
         let below = self.tree.walk_from(self.node()).map(|id| self.tree.path(id));
         let paths: Vec<ZnodePath> = self.path.parent().into_iter().chain(below).collect();
         let acls = zk::read_acls(session, &paths).await?;
-        Ok(Exposure::of(&self.tree, self.node(), &acls, secret_names))
+        Ok(Exposure::of(
+            &self.tree,
+            self.node(),
+            &acls,
+            (secret_names, &self.decrypted),
+        ))
     }
 
     /// Returns how many znodes may not be read.

@@ -6,11 +6,13 @@
 //! between two calls. The caller decides where it runs: what talks to ZooKeeper is `async`, what runs only
 //! git blocks.
 
+mod access;
 pub mod actor;
 pub mod agent;
 pub mod agent_file;
 pub mod audit;
 pub mod blame;
+mod both;
 pub mod browse;
 pub mod capture;
 pub mod changed_files;

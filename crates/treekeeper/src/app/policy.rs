@@ -1,10 +1,12 @@
 //! The configured rules for syncs and edits.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::acl_rules::AclPolicy;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{
@@ -14,6 +16,7 @@ use treekeeper_core::operation::{BackupRules, Context, Hook, Mode, SyncOptions, 
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, Wire};
 use treekeeper_core::reconciler::Drift;
 
+use super::access::acl_policy;
 use super::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use super::hooks;
 use super::hosts::host_rules;
@@ -45,6 +48,7 @@ pub struct SyncPolicy {
     on_drift: Option<OnDrift>,
     backup: BackupRules,
     before_sync: Vec<Hook>,
+    acl: Arc<AclPolicy>,
 }
 
 impl SyncPolicy {
@@ -97,6 +101,7 @@ impl SyncPolicy {
                 ..BackupRules::default()
             },
             before_sync: hooks::before_sync(&config.before_sync)?,
+            acl: Arc::new(acl_policy(&config.acl, &connection.new_acl)?),
         })
     }
 
@@ -137,6 +142,7 @@ impl SyncPolicy {
             hosts: self.hosts.clone(),
             backup: self.backup,
             before_sync: self.before_sync.clone(),
+            acl: Arc::clone(&self.acl),
             batch_limits: self.batch_limits.clone(),
         }
     }

@@ -8,7 +8,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
 
 use super::memory::Memory;
-use crate::engine::{KnownTrees, RepositorySource};
+use crate::engine::{Decrypters, KnownTrees, RepositorySource};
 use crate::git::{Described, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 
 /// Where tree files come from.
@@ -18,6 +18,7 @@ pub struct Repository {
     limits: ReadLimits,
     /// What it and its clones have read, if that is kept.
     known: Option<Arc<KnownTrees>>,
+    decrypters: Decrypters,
 }
 
 impl Repository {
@@ -27,7 +28,13 @@ impl Repository {
             options,
             limits,
             known: None,
+            decrypters: Decrypters::default(),
         }
+    }
+
+    /// Makes it decrypt files with these programs.
+    pub fn decrypting(self, decrypters: Decrypters) -> Repository {
+        Repository { decrypters, ..self }
     }
 
     /// Makes it and its clones read each commit as a change to the one before: for processes that last.
@@ -77,7 +84,9 @@ impl Repository {
             halt: Halt::default(),
             ..self.options.clone()
         };
-        RepositorySource::new(options, revision, self.limits.clone()).knowing(self.known.clone())
+        RepositorySource::new(options, revision, self.limits.clone())
+            .knowing(self.known.clone())
+            .decrypting(self.decrypters.clone())
     }
 
     /// Returns what the mirror knows of these commits; nothing of those that it lacks.

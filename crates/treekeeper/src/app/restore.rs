@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
-use treekeeper_core::model::backup::{Located, Original};
+use treekeeper_core::model::backup::{Located, Original, Replaced};
 use treekeeper_core::model::order::Hold;
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::utc;
@@ -63,7 +63,10 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
     let is_needed = |path: ZnodePath| is_asked(&path) || paths.iter().any(|asked| asked.is_within(&path));
     located.retain(|it| ZnodePath::of_server(&it.path).is_none_or(is_needed));
     let originals = zk::read_backup(session, &stored, number, &located).await?;
-    if originals.iter().any(|original| original.path.is_reserved()) {
+    if originals
+        .iter()
+        .any(|original| original.path.is_reserved() && original.replaced != Replaced::Acl)
+    {
         return Err(BackupFault::Damaged(number).into());
     }
     let (znodes, parents): (Vec<_>, _) = originals.into_iter().partition(|it| is_asked(&it.path));

@@ -14,6 +14,7 @@ use treekeeper_core::model::{HashKey, Layers, Ownership, printable};
 use treekeeper_core::plan::Secrets;
 use treekeeper_core::treefile::ParseLimits;
 
+use super::access;
 use super::agent::{self, AgentSettings, HostSettings};
 use super::config::{
     self, ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
@@ -31,6 +32,7 @@ use super::problem::Problem;
 use super::repository::Repository;
 use super::serve::{self, ServeSettings};
 use super::syncer::Syncer;
+use crate::engine::Decrypters;
 use crate::git::{GitOptions, ProcessLimits, ReadLimits};
 use crate::zk::{NewAcl, SessionOptions};
 
@@ -199,7 +201,15 @@ impl Settings {
             file_bytes_max: Some(limits.repository_bytes),
             ..options.limits
         };
-        Ok(Repository::new(options, self.read_limits()))
+        Ok(Repository::new(options, self.read_limits()).decrypting(self.decrypters()?))
+    }
+
+    /// Returns the programs that decrypt files.
+    ///
+    /// # Errors
+    /// A `[decrypt.NAME]` section that cannot be used.
+    pub fn decrypters(&self) -> Result<Decrypters, Problem> {
+        access::decrypters(&self.config)
     }
 
     /// Reads the default branch of a local repository instead of the configured one, and `path` in it if that is given.

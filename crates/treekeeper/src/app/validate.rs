@@ -4,16 +4,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_core::layer::validation::{Rule, Sources};
-use treekeeper_core::layer::{self, Declared, Rules};
+use treekeeper_core::layer::{self, Declared, EncryptedFiles, Rules, Vault};
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Layers, printable};
+use treekeeper_core::model::{DesiredTree, Layers, Ownership, printable};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
-use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile};
+use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
 
 use super::problem::Problem;
 use super::schemas;
-use crate::engine::{self, SettingsFault};
+use crate::engine::{self, Decrypters, SettingsFault};
 use crate::git::{self, GitError, OfDirectory, ReadLimits, SETTINGS_FILE};
 
 /// Tree files, each named by the path that the user knows it by.
@@ -100,51 +100,52 @@ impl TreeFiles {
     ///
     /// # Errors
     /// Mounted files that cannot be read.
-    pub fn judge(&self, rules: &Rules) -> Result<Verdict, Problem> {
+    pub fn judge(&self, rules: &Rules, decrypters: &Decrypters) -> Result<Verdict, Problem> {
         let rules = &Rules {
             layers: self.layers.clone(),
             ..rules.clone()
         };
+        let (said, mut diagnostics) = self.settings_together();
+        let Together {
+            protect,
+            mut mounts,
+            validate,
+            owners,
+            encrypted,
+        } = said;
         let mut beside = OfDirectory {
             directory: Path::new(""),
             limits: &self.limits,
         };
         // Tree files are named from the working directory on, and so is what their values name.
         let files = self.files.iter().map(|file| &**file);
-        let with_values = engine::with_file_values(rules, files, &mut beside)?;
+        let mut with_values = engine::with_file_values(rules, files, &mut beside)?;
+        let of_values = encrypted
+            .iter()
+            .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
+        let mut vault = decrypters.vault(&of_values.collect::<Vec<_>>());
+        with_values
+            .iter_mut()
+            .for_each(|rules| vault.seal_values(&mut rules.files));
+        vault.rules = encrypted.into();
         let rules = with_values.as_ref().unwrap_or(rules);
-        let (desired, mut diagnostics) = layer::read(&self.files, rules);
-        let (mut protect, mut mounts, mut validate) = (Vec::new(), Vec::new(), Vec::new());
-        let mut owners = Vec::new();
-        for (file, beside) in &self.settings {
-            match engine::repository_settings(file) {
-                Ok(settings) => {
-                    owners.push((file, settings.ownership));
-                    protect.extend(settings.protect);
-                    let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
-                    validate.extend(
-                        settings
-                            .validate
-                            .into_iter()
-                            .map(|rule| (rule, directory.to_owned())),
-                    );
-                    let declared = settings.mounts.into_iter();
-                    mounts.extend(declared.map(|declared| match beside.as_str() {
-                        "" | "." => declared,
-                        beside => declared.below(beside),
-                    }));
-                }
-                Err(fault) => diagnostics.push(settings_diagnostic(file, fault)),
-            }
-        }
+        let (desired, found) = layer::read(&self.files, rules);
+        diagnostics.splice(0..0, found);
         mounts.extend(rules.mounts.iter().map(Declared::configured));
         let mounted = mounts.len();
         let mut warnings: Vec<_> = self.files.iter().flat_map(treefile::warnings).collect();
         let desired = match desired {
-            Some(desired) if mounted > 0 => {
-                self.mount(desired, mounts.clone(), rules, &mut diagnostics, &mut warnings)?
-            }
-            desired => desired,
+            Some(desired) => match self.mount(desired, mounts.clone(), rules, vault)? {
+                Ok((desired, found)) => {
+                    warnings.extend(found);
+                    Some(desired)
+                }
+                Err(found) => {
+                    diagnostics.extend(found);
+                    None
+                }
+            },
+            None => None,
         };
         if let Some(desired) = desired.as_ref().filter(|_| diagnostics.is_empty()) {
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
@@ -209,31 +210,73 @@ impl TreeFiles {
         found
     }
 
-    /// Returns the tree with these mounts, if a directory is known to make them from and nothing is wrong with them.
+    /// Returns the tree with these mounts, if a directory is known to make them from, and with its plaintext.
     fn mount(
         &self,
         desired: DesiredTree,
         mounts: Vec<Declared>,
         rules: &Rules,
-        diagnostics: &mut Vec<Diagnostic>,
-        warnings: &mut Vec<Diagnostic>,
-    ) -> Result<Option<DesiredTree>, Problem> {
-        let Some(directory) = &self.directory else {
-            return Ok(Some(desired));
+        mut vault: Vault,
+    ) -> Result<engine::Mounting, Problem> {
+        let mounted = match self.directory.as_ref().filter(|_| !mounts.is_empty()) {
+            Some(directory) => {
+                let mut files = OfDirectory {
+                    directory,
+                    limits: &self.limits,
+                };
+                engine::mounted(desired, mounts, rules, &mut files, &mut vault)?
+            }
+            None => Ok((desired, Vec::new())),
         };
-        let limits = &self.limits;
-        let mut files = OfDirectory { directory, limits };
-        Ok(match engine::mounted(desired, mounts, rules, &mut files)? {
-            Ok((desired, found)) => {
-                warnings.extend(found);
-                Some(desired)
-            }
-            Err(found) => {
-                diagnostics.extend(found);
-                None
-            }
-        })
+        let encrypted = Arc::clone(&vault.rules);
+        Ok(mounted.and_then(|(desired, mut warnings)| {
+            let desired = vault.open(desired, &rules.layer_limits)?;
+            warnings.extend(EncryptedFiles::not_compared(&encrypted, &desired));
+            Ok((desired, warnings))
+        }))
     }
+
+    /// Returns what the settings files say together, and what is wrong with them.
+    fn settings_together(&self) -> (Together<'_>, Vec<Diagnostic>) {
+        let (mut all, mut diagnostics) = (Together::default(), Vec::new());
+        for (file, beside) in &self.settings {
+            let settings = match engine::repository_settings(file) {
+                Ok(settings) => settings,
+                Err(fault) => {
+                    diagnostics.push(settings_diagnostic(file, fault));
+                    continue;
+                }
+            };
+            all.owners.push((file, settings.ownership));
+            all.protect.extend(settings.protect);
+            let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
+            all.validate.extend(
+                settings
+                    .validate
+                    .into_iter()
+                    .map(|rule| (rule, directory.to_owned())),
+            );
+            all.mounts
+                .extend(settings.mounts.into_iter().map(|declared| match beside.as_str() {
+                    "" | "." => declared,
+                    beside => declared.below(beside),
+                }));
+            all.encrypted
+                .extend(settings.encrypted.into_iter().map(|it| it.below(beside)));
+        }
+        (all, diagnostics)
+    }
+}
+
+/// What the settings files say.
+#[derive(Default)]
+struct Together<'a> {
+    protect: Vec<Glob>,
+    mounts: Vec<Declared>,
+    /// Each with its directory.
+    validate: Vec<(Rule, PathBuf)>,
+    owners: Vec<(&'a Arc<SourceFile>, Ownership)>,
+    encrypted: Vec<EncryptedFiles>,
 }
 
 /// Returns the deepest directory that holds all of these, or is one of them.

@@ -81,7 +81,7 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("config-show", Reply::<config::ConfigReport>::json_schema),
         ("doctor", Reply::<findings::FindingsReport>::json_schema),
         ("explain", Reply::<Either<page::EntryReport, Either<page::Catalogue, page::ExitPage>>>::json_schema),
-        ("export", Reply::<Either<export::ExportReply, export::SnapshotReply>>::json_schema),
+        ("export", Reply::<Either<export::ExportReply, Either<export::SnapshotReply, treekeeper_core::report::acl_rules::ExportedRules>>>::json_schema),
         ("fmt", Reply::<files::FormatReport>::json_schema),
         ("get", Reply::<Either<WithProperties<get::Asked>, Property>>::json_schema),
         ("host", Reply::<hosts::Done>::json_schema),

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::operation::{Depth, Outcome, Receipt};
+use treekeeper_core::plan::acls::AclChange;
 use treekeeper_core::plan::{Change, Counts, Plan};
 use treekeeper_core::reconciler::{self, Bounds, Ending, Event};
 use treekeeper_core::report::drift::{Compared, Drift, NoDrift};
@@ -121,7 +122,7 @@ impl Daemon {
 
     fn name_drifted(&mut self, measured: &Receipt) {
         if let Some(plan) = &measured.plan {
-            self.drifted = paths(&plan.changes);
+            self.drifted = paths(&plan.changes, [&plan.acls.changes, &plan.acls.reported]);
         }
     }
 
@@ -138,9 +139,12 @@ impl Daemon {
             .heals
             .iter_mut()
             .for_each(|heals| heals.deployed(plan));
-        self.drifted = paths(&plan.left);
+        self.drifted = paths(&plan.left, [&plan.acls.reported]);
         if let Some((cluster, _)) = &mut self.known.cluster {
-            cluster.drift = Drift::Known(Counts::of(&plan.left));
+            cluster.drift = Drift::Known(Counts {
+                acl: plan.acls.reported.len(),
+                ..Counts::of(&plan.left)
+            });
         }
     }
 
@@ -220,9 +224,15 @@ impl Daemon {
 }
 
 /// Returns the znodes of a drift that are published by name.
-fn paths(changes: &[Change]) -> Arc<[ZnodePath]> {
-    let changes = changes.iter().take(DRIFTED_MAX);
-    changes.map(|change| change.path().clone()).collect()
+fn paths<const N: usize>(changes: &[Change], acls: [&Vec<AclChange>; N]) -> Arc<[ZnodePath]> {
+    let acls = acls.into_iter().flatten().map(|change| &change.path);
+    changes
+        .iter()
+        .map(Change::path)
+        .chain(acls)
+        .take(DRIFTED_MAX)
+        .cloned()
+        .collect()
 }
 
 /// Returns the deployed commit as the watch cache has it, or why there is none to compare with.

@@ -6,12 +6,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use treekeeper_core::layer::validation::{Checks, Validated};
-use treekeeper_core::layer::{self, Declared, Evaluated, Index, IndexedFile, Rules};
+use treekeeper_core::layer::{self, Declared, Evaluated, Index, IndexedFile, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::chunks::ChunkReader;
+use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
 use super::mounts::mounted;
@@ -50,6 +51,7 @@ pub(super) struct Reading<'a> {
     pub revision: &'a Revision,
     pub limits: ReadLimits,
     pub rules: &'a Rules,
+    pub decrypters: Decrypters,
 }
 
 /// Why a commit has no tree.
@@ -71,6 +73,7 @@ impl CommitTree {
             names: Arc::clone(&self.listing.names),
             desired: Box::new(DesiredTree {
                 ownership: self.settings.ownership.clone(),
+                acl_rules: Arc::clone(&self.settings.acl_rules),
                 ..self.desired.clone()
             }),
             protect: self.settings.protect.clone(),
@@ -111,17 +114,23 @@ impl Reading<'_> {
         let Indexing {
             chunks, mut indexed, ..
         } = reader.ended();
+        let mut vault = self.decrypters.vault(&[]);
         let (Evaluated { desired, steps }, settings) = match chunks.finish() {
             Some(evaluated) => (evaluated, settings_of(settings, self.revision)?),
             // Read them again, the settings too: git printed nothing if the files can't be read in chunks.
             None => {
                 let (files, settings) = complete_files(self.mirror, self.revision, &self.limits)?;
                 indexed = indexed.and_then(|_| files.iter().map(IndexedFile::of).collect());
-                (self.evaluate(files)?, settings)
+                vault.rules = settings.encrypted[..].into();
+                (self.evaluate(files, &mut vault)?, settings)
             }
         };
         let settings = settings.with_configured(self.rules);
-        let desired = self.mount(desired, settings.mounts.clone())?;
+        vault.rules = settings.encrypted[..].into();
+        let desired = self.mount(desired, settings.mounts.clone(), &mut vault)?;
+        let desired = vault
+            .open(desired, &self.rules.layer_limits)
+            .map_err(NoTree::Invalid)?;
         let bytes: u64 = listed.files.iter().filter_map(|file| file.bytes).sum();
         let tree = CommitTree {
             desired,
@@ -136,19 +145,27 @@ impl Reading<'_> {
     }
 
     /// Returns what tree files desire, with the files that their values name.
-    pub fn evaluate(&mut self, files: Vec<SourceFile>) -> Result<Evaluated, NoTree> {
+    pub fn evaluate(&mut self, files: Vec<SourceFile>, vault: &mut Vault) -> Result<Evaluated, NoTree> {
         let mut below = OfCommit::new(self.mirror, self.revision, &self.limits);
-        let with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
+        let mut with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
+        with_values
+            .iter_mut()
+            .for_each(|rules| vault.seal_values(&mut rules.files));
         layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules)).map_err(NoTree::Invalid)
     }
 
     /// Returns the tree with these mounts.
-    pub fn mount(&mut self, desired: DesiredTree, mounts: Vec<Declared>) -> Result<DesiredTree, NoTree> {
+    pub fn mount(
+        &mut self,
+        desired: DesiredTree,
+        mounts: Vec<Declared>,
+        vault: &mut Vault,
+    ) -> Result<DesiredTree, NoTree> {
         if mounts.is_empty() {
             return Ok(desired);
         }
         let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
-        let mounted = mounted(desired, mounts, self.rules, &mut files).map_err(failure)?;
+        let mounted = mounted(desired, mounts, self.rules, &mut files, vault).map_err(failure)?;
         mounted.map(|(desired, _)| desired).map_err(NoTree::Invalid)
     }
 }

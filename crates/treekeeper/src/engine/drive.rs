@@ -212,6 +212,8 @@ impl Driver<'_> {
             }
             Request::AcquireLock(wait, style) => self.acquire(wait, style).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
+            Request::Survey(scope) => Answer::Surveyed(Box::new(zk::survey(session, scope).await?)),
+            Request::ReadAcls(paths) => Answer::Acls(zk::found_acls(session, &paths).await?),
             Request::Approve(approval) => approve(&approval).await,
             Request::ReadStore(paths) => Answer::Store(zk::read_store(session, &paths).await?),
             Request::Commit(commitment) => {
@@ -368,6 +370,7 @@ impl Driver<'_> {
                     .as_ref()
                     .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len())),
             ),
+            Request::ReadAcls(paths) => ("reading ACLs", Amount::Known(paths.len())),
             Request::CheckAccess(_) => ("reading ACLs", Amount::Uncounted),
             Request::CheckOnServer { .. } => ("checking on the server", Amount::Uncounted),
             Request::Commit(commitment) => {

@@ -2,7 +2,7 @@
 //! have changed since.
 //!
 //! It is used only by the same release under the same rules, and only if its checksum holds; it may be deleted at any time.
-//! Trees with mounts are not kept: `git/kept_blobs.rs` is for those.
+//! Trees with mounts are not kept: `git/kept_blobs.rs` is for those. Neither are those with decrypted data.
 //!
 //! The file is a line of JSON, the outline, the data of each node behind its length, and the XXH3-128 of all that:
 //! the checksum is against damage only, and without SHA instructions SHA-256 takes a second for a million znodes.
@@ -73,7 +73,11 @@ impl KeptTree {
         let DesiredTree {
             tree, roots, mounted, ..
         } = &commit.desired;
-        let Some(index) = commit.index.as_ref().filter(|_| mounted.is_empty()) else {
+        let Some(index) = commit
+            .index
+            .as_ref()
+            .filter(|_| mounted.is_empty() && commit.settings.encrypted.is_empty())
+        else {
             return;
         };
         let outline = to_outline(tree);
@@ -133,12 +137,10 @@ impl KeptTree {
         file.read_to_end(&mut bytes).ok()?;
         let (files, steps) = header.files.into_iter().unzip();
         let known = CommitTree {
-            desired: DesiredTree {
-                tree: tree_of(&bytes.into(), start, header.outline_bytes)?,
-                roots: Arc::new(header.roots),
-                mounted: Vec::new(),
-                ownership: Default::default(),
-            },
+            desired: DesiredTree::new(
+                tree_of(&bytes.into(), start, header.outline_bytes)?,
+                Arc::new(header.roots),
+            ),
             settings: Arc::new(settings_of(settings, old).ok()?.with_configured(reading.rules)),
             listing,
             index: Some(Index::new(files, steps)),

@@ -2,10 +2,12 @@
 //!
 //! Floor 4. Decides nothing: a request is performed or its failure reported.
 
+mod access_keys;
 mod against;
 mod approve;
 mod chunks;
 mod commit_tree;
+mod decrypt;
 mod drive;
 mod file_values;
 mod git_failure;
@@ -34,6 +36,7 @@ use treekeeper_core::operation::{Failure, KnownCommits, Outcome, Receipt};
 
 pub use against::run_against;
 pub use chunks::ChunkReader;
+pub use decrypt::{Decrypter, Decrypters};
 pub use drive::{CANCEL_GRACE, drive};
 pub use file_values::with_file_values;
 pub use git_failure::failure;
@@ -42,7 +45,7 @@ pub use job::Job;
 pub use known_trees::KnownTrees;
 pub use link::{Access, Link};
 pub use live::{CacheClient, CacheRequest};
-pub use mounts::{kind, mounted, read_data, within};
+pub use mounts::{Mounting, kind, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};

@@ -2,7 +2,7 @@
 //!
 //! What may be mounted, and what becomes of it, is decided in the core. Without mounts nothing here runs.
 
-use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Rules};
+use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Rules, Vault};
 use treekeeper_core::model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
 use treekeeper_core::treefile::Diagnostic;
 
@@ -12,7 +12,7 @@ use crate::git::{Below, Entry, EntryKind, FileSink, GitError};
 const CHUNK_BYTES: usize = 64 << 20;
 
 /// The tree with its mounts and the warnings about them, or the errors.
-type Outcome = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
+pub type Mounting = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
 
 /// Returns the tree with these mounts, or everything that is wrong with them.
 ///
@@ -23,7 +23,8 @@ pub fn mounted(
     declared: Vec<Declared>,
     rules: &Rules,
     files: &mut dyn Below,
-) -> Result<Outcome, GitError> {
+    vault: &mut Vault,
+) -> Result<Mounting, GitError> {
     let refused = layer::refused(&declared);
     if !refused.is_empty() {
         return Ok(Err(refused));
@@ -74,10 +75,13 @@ pub fn mounted(
             .binary_search(&place)
             .map_or_else(|_| SharedBytes::default(), |at| data[at].clone()),
     };
-    let mounts = mounts
-        .into_iter()
-        .map(|(one, files)| (one, files.into_iter().map(file).collect()));
-    Ok(layer::mount(desired, mounts.collect(), &rules.layer_limits))
+    let limits = &rules.layer_limits;
+    let sealed = |(one, files): (Declared, Vec<_>)| {
+        let mut mount = (one, files.into_iter().map(file).collect());
+        vault.seal_mount(&mut mount, limits).map(|()| mount)
+    };
+    let mounts: Result<_, _> = mounts.into_iter().map(sealed).collect();
+    Ok(mounts.and_then(|mounts| layer::mount(desired, mounts, limits)))
 }
 
 /// Returns the bytes of a file; none if it is not there.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Revised};
+use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Revised, Vault};
 use treekeeper_core::model::{DesiredTree, Layout};
 use treekeeper_core::treefile::SourceFile;
 
@@ -24,6 +24,8 @@ impl Reading<'_> {
     /// Returns the tree of the commit, given that of another one under the same rules, and what differs between them.
     pub fn revise(&mut self, known: &CommitTree, changes: &[Changed]) -> Option<CommitTree> {
         let (index, mounts) = (known.index.as_ref()?, &known.settings.mounts);
+        // Only reading everything shows where plaintext goes.
+        let vault = &mut known.settings.encrypted.is_empty().then(Vault::default)?;
         if changes.len() > CHANGES_MAX || changes.iter().any(|it| is_settings_file(&it.entry.name)) {
             return None;
         }
@@ -50,11 +52,11 @@ impl Reading<'_> {
             }
         }
         let excerpts = self.excerpts(&revised, &listing, texts)?;
-        let mut part = self.evaluate(excerpts).ok()?;
+        let mut part = self.evaluate(excerpts, vault).ok()?;
         let again = mounts
             .iter()
             .filter(|declared| revised.tops.contains(top_of(declared)));
-        part.desired = self.mount(part.desired, again.cloned().collect()).ok()?;
+        part.desired = self.mount(part.desired, again.cloned().collect(), vault).ok()?;
         part.desired.follow(&desired);
         let (index, desired) = revised.finish(desired, &part, self.rules)?;
         bytes += self.mirror.take_bytes_below();

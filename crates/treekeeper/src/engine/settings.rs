@@ -1,5 +1,5 @@
-//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, validates, protects from
-//! deletion, and leaves to applications.
+//! The repository's own settings, `treekeeper.toml` beside the tree files: what it mounts, validates, encrypts,
+//! protects from deletion and leaves to applications, and its ACL rules.
 //!
 //! A committer may do nothing else: every other key belongs in the configuration of the machine that syncs, and is an
 //! error here.
@@ -11,7 +11,8 @@ use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::validation::Rule;
-use treekeeper_core::layer::{Declared, Rules};
+use treekeeper_core::layer::{Declared, EncryptedFiles, Rules};
+use treekeeper_core::model::acl_rules::AclRule;
 use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_core::model::{
     Mount, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
@@ -19,6 +20,7 @@ use treekeeper_core::model::{
 use treekeeper_core::operation::Failure;
 use treekeeper_core::treefile::SourceFile;
 
+use super::access_keys::{self, AclKeys, EncryptedKeys};
 use super::validate_keys::{self, RuleKeys};
 use crate::git::{FileSink, is_settings_file};
 
@@ -36,6 +38,8 @@ pub struct RepositorySettings {
     pub validate: Vec<Rule>,
     /// The rules of `[ownership]`, and what the mounts ignore.
     pub ownership: Ownership,
+    pub acl_rules: Arc<[AclRule]>,
+    pub encrypted: Vec<EncryptedFiles>,
 }
 
 impl RepositorySettings {
@@ -110,6 +114,8 @@ struct Settings {
     mount: Vec<Spanned<Mount>>,
     validate: Vec<RuleKeys>,
     ownership: OwnershipSettings,
+    acl: AclKeys,
+    encrypted: Vec<EncryptedKeys>,
 }
 
 #[derive(Default, Deserialize)]
@@ -161,8 +167,8 @@ impl SettingsFault {
     pub fn hint(&self) -> &'static str {
         // Only an unknown section or key can be one of the other file.
         if self.message.starts_with("unknown field") {
-            "check the spelling: the repository file accepts only [[mount]], [[validate]], [ownership] and \
-             `delete.protect`; other keys belong in the machine configuration \
+            "check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], \
+             [[encrypted]], [ownership] and `delete.protect`; other keys belong in the machine configuration \
              (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
         } else {
             "correct the repository file, and check it with `treekeeper validate`"
@@ -206,12 +212,14 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     let mut ownership = settings.ownership.rules()?;
     let mounts = settings.mount.iter().map(Spanned::get_ref);
     ownership.extend(mounts.flat_map(|it| OwnershipRule::of_mount(it, RuleSource::Repository)));
+    let at = |(message, span): (String, Range<usize>)| SettingsFault::new(&message, Some(span));
     Ok(RepositorySettings {
+        acl_rules: access_keys::acl_rules(settings.acl).map_err(at)?.into(),
+        encrypted: access_keys::encrypted(settings.encrypted, file).map_err(at)?,
         ownership: Ownership::new(ownership),
         protect: protect.iter().map(parse).collect::<Result<_, _>>()?,
         mounts: settings.mount.into_iter().map(declared).collect(),
-        validate: validate_keys::rules(settings.validate, file)
-            .map_err(|(message, span)| SettingsFault::new(&message, Some(span)))?,
+        validate: validate_keys::rules(settings.validate, file).map_err(at)?,
     })
 }
 
@@ -231,12 +239,17 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             mounts,
             validate,
             ownership,
+            acl_rules,
+            encrypted,
         } = of_one(file, revision)?;
         all.ownership = all.ownership.with(&ownership);
         let beside = directory.as_deref().unwrap_or_default();
         all.validate
             .extend(validate.into_iter().map(|rule| rule.below(beside)));
         all.protect.extend(protect);
+        all.acl_rules = [&all.acl_rules[..], &acl_rules].concat().into();
+        all.encrypted
+            .extend(encrypted.into_iter().map(|it| it.below(beside)));
         all.mounts
             .extend(mounts.into_iter().map(|declared| match &directory {
                 Some(directory) => declared.below(directory),

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{Declared, Rules};
+use treekeeper_core::layer::{Declared, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Ownership, Revision};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::chunks::ChunkReader;
 use super::commit_tree::{CommitTree, Indexing, NoTree, Reading, complete_files};
+use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
 use super::kept_tree::{KeptTree, is_worth_keeping};
@@ -30,6 +31,7 @@ pub struct RepositorySource {
     options: GitOptions,
     revision: Option<String>,
     limits: ReadLimits,
+    decrypters: Decrypters,
     mirror: Option<Mirror>,
     asks_mirror_first: bool,
     /// Whether only the remote's tip was read, so that the mirror may lack its objects.
@@ -51,6 +53,7 @@ impl RepositorySource {
             options,
             revision,
             limits,
+            decrypters: Decrypters::default(),
             mirror: None,
             asks_mirror_first: false,
             is_unfetched: false,
@@ -65,6 +68,17 @@ impl RepositorySource {
     pub fn knowing(mut self, known: Option<Arc<KnownTrees>>) -> RepositorySource {
         self.known = known;
         self
+    }
+
+    /// Makes it decrypt files with these programs.
+    pub fn decrypting(mut self, decrypters: Decrypters) -> RepositorySource {
+        self.decrypters = decrypters;
+        self
+    }
+
+    /// Returns the programs that it decrypts files with.
+    pub fn decrypters(&self) -> &Decrypters {
+        &self.decrypters
     }
 
     /// Returns where the names of the deployed tree are kept, unless the tree is kept in memory.
@@ -234,6 +248,10 @@ impl RepositorySource {
             }
         };
         let answer = tree.answer();
+        if !tree.desired.is_decrypted() {
+            // The key may be back for the next attempt.
+            return Ok(answer);
+        }
         self.displaced = known.keep(KnownCommit {
             revision: revision.clone(),
             path: self.options.path.clone(),
@@ -264,6 +282,7 @@ impl RepositorySource {
     fn reading<'a>(&'a mut self, revision: &'a Revision, rules: &'a Rules) -> Result<Reading<'a>, Failure> {
         Ok(Reading {
             limits: self.limits.clone(),
+            decrypters: self.decrypters.clone(),
             mirror: self.mirror_with(revision)?,
             revision,
             rules,
@@ -335,11 +354,11 @@ impl RepositorySource {
         revision: &Revision,
         desired: DesiredTree,
         mounts: Vec<Declared>,
-        rules: &Rules,
+        (rules, vault): (&Rules, &mut Vault),
     ) -> Result<Result<DesiredTree, Vec<Diagnostic>>, Failure> {
         let limits = self.limits.clone();
         let mut files = OfCommit::new(self.mirror()?, revision, &limits).in_directories();
-        let mounted = mounted(desired, mounts, rules, &mut files).map_err(failure)?;
+        let mounted = mounted(desired, mounts, rules, &mut files, vault).map_err(failure)?;
         Ok(mounted.map(|(desired, _)| desired))
     }
 

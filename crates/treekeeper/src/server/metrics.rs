@@ -167,6 +167,12 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
             "Znodes that differ from the deployed commit",
             counts.create + counts.set + counts.delete,
         );
+        gauge(
+            registry,
+            "drift_acls",
+            "ACLs that differ from the rules of the deployed commit",
+            counts.acl,
+        );
     }
     if let Some(behind) = report.behind {
         gauge(

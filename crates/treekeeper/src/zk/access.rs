@@ -5,15 +5,16 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use treekeeper_core::model::{ZnodePath, acl};
 use treekeeper_core::operation::{Denial, Right};
+use treekeeper_core::plan::acls::FoundAcl;
 use treekeeper_core::plan::{self, BatchLimits, Change, Plan};
 use treekeeper_zookeeper::{Acl, Permissions};
 
+use super::acl_calls::found_acls;
 use super::commit::accepts;
 use super::{Session, ZkError};
 
@@ -193,15 +194,15 @@ pub async fn read_acls(
     session: &Session,
     paths: &[ZnodePath],
 ) -> Result<BTreeMap<ZnodePath, acl::Acl>, ZkError> {
-    let read = async |path: &ZnodePath| match session.acl_of(path).await {
-        Err(ZkError::Denied { .. }) => Ok(None),
-        found => Ok(found?.map(|(acl, _)| (path.clone(), acl))),
+    let present = |(path, found): (&ZnodePath, FoundAcl)| match found {
+        FoundAcl::Present(live) => Some((path.clone(), Arc::unwrap_or_clone(live.acl))),
+        FoundAcl::Hidden | FoundAcl::Absent => None,
     };
-    let answers = stream::iter(paths.iter().map(read)).buffered(IN_FLIGHT_MAX);
-    answers
-        .try_filter_map(async |found| Ok(found))
-        .try_collect()
-        .await
+    Ok(paths
+        .iter()
+        .zip(found_acls(session, paths).await?)
+        .filter_map(present)
+        .collect())
 }
 
 enum Found {
@@ -245,31 +246,11 @@ fn may_be_us(acl: &Acl, identities: &[(String, String)]) -> bool {
         "world" => true,
         // `whoAmI` returns the user of a digest without its hash.
         "digest" => has("digest", &|name| name == id.split(':').next().unwrap_or(id)),
-        "ip" => has("ip", &|address| is_in_network(address, id)),
+        "ip" => has("ip", &|address| acl::is_in_network(address, id).unwrap_or(true)),
         // Servers can be configured to map these names to others.
         "sasl" | "x509" => has(scheme, &|_| true),
         "auth" => false,
         _ => true,
-    }
-}
-
-/// Returns whether `address` is in `network`, which is an address or `ADDRESS/BITS`; true if either is
-/// malformed.
-fn is_in_network(address: &str, network: &str) -> bool {
-    let (base, bits) = network.split_once('/').unwrap_or((network, "128"));
-    let (Ok(address), Ok(base), Ok(bits)) = (address.parse(), base.parse(), bits.parse::<u32>()) else {
-        return true;
-    };
-    let same_start = |left: &[u8], right: &[u8]| {
-        let bit = |bytes: &[u8], index: usize| bytes[index / 8] >> (7 - index % 8) & 1;
-        (0..left.len() * 8)
-            .take(bits as usize)
-            .all(|index| bit(left, index) == bit(right, index))
-    };
-    match (address, base) {
-        (IpAddr::V4(left), IpAddr::V4(right)) => same_start(&left.octets(), &right.octets()),
-        (IpAddr::V6(left), IpAddr::V6(right)) => same_start(&left.octets(), &right.octets()),
-        _ => false,
     }
 }
 
@@ -309,24 +290,5 @@ async fn read_acl(session: &Session, path: ZnodePath, needs: Needs) -> Answer {
         // The transaction will get the same answer and report it.
         Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => Ok(None),
         Err(error) => Err(error),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn networks_hold_their_addresses() {
-        assert!(is_in_network("127.0.0.1", "127.0.0.1"));
-        assert!(is_in_network("10.1.2.3", "10.0.0.0/8"));
-        assert!(!is_in_network("11.1.2.3", "10.0.0.0/8"));
-        assert!(!is_in_network("10.1.2.3", "10.1.2.4/31"));
-        assert!(is_in_network("::1", "::1"));
-        assert!(!is_in_network("127.0.0.1", "::1"));
-        assert!(
-            is_in_network("127.0.0.1", "what is this"),
-            "the server has the last word"
-        );
     }
 }

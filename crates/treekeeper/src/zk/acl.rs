@@ -8,16 +8,8 @@ use std::collections::HashMap;
 use treekeeper_core::model::cluster::HostsPath;
 use treekeeper_core::model::{ZnodePath, acl, printable};
 use treekeeper_core::operation::Restricted;
+use treekeeper_core::plan::{Change, Plan};
 use treekeeper_zookeeper::{Acl, Permissions};
-
-/// The permissions, as `zkCli.sh` writes them.
-const LETTERS: [(char, Permissions); 5] = [
-    ('c', Permissions::CREATE),
-    ('d', Permissions::DELETE),
-    ('r', Permissions::READ),
-    ('w', Permissions::WRITE),
-    ('a', Permissions::ADMIN),
-];
 
 /// What new znodes get.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,6 +59,15 @@ impl NewAcl {
         })
     }
 
+    /// Returns the ACL itself; `None` if it is the parent's.
+    pub fn fixed(&self) -> Option<acl::Acl> {
+        match self {
+            NewAcl::Inherit => None,
+            NewAcl::Open => Some(saved_acl(&Acl::open())),
+            NewAcl::Given(acls) => Some(saved_acl(acls)),
+        }
+    }
+
     /// Returns scheme and id of each entry, as far as they are known before a parent was read.
     pub fn identities(&self) -> Vec<(String, String)> {
         let acls = match self {
@@ -90,11 +91,9 @@ fn parse(entry: &str) -> Result<Acl, String> {
     else {
         return Err(format!("{entry:?}, which is not SCHEME:ID:PERMISSIONS"));
     };
-    let permission = letters.chars().try_fold(Permissions(0), |sum, letter| {
-        let one = LETTERS.iter().find(|(known, _)| *known == letter);
-        let one = one.map(|(_, one)| sum | *one);
-        one.ok_or_else(|| format!("{entry:?}: permissions must be letters from cdrwa"))
-    })?;
+    let permission = acl::permissions(letters).map(Permissions);
+    let permission =
+        permission.ok_or_else(|| format!("{entry:?}: permissions must be letters from cdrwa"))?;
     match (scheme, id) {
         ("world", id) if id != "anyone" => Err(format!("{entry:?}: the id for world must be anyone")),
         ("digest", id) if !id.contains(':') => Err(format!(
@@ -117,7 +116,7 @@ pub(super) struct NewAcls {
     pub(super) others: Option<Vec<Acl>>,
     /// The ACLs of the live znodes that they are created in; that of `/` is at the empty path.
     pub(super) found: HashMap<String, Vec<Acl>>,
-    /// Of backups, and of znodes that are restored.
+    /// Of backups, and of znodes that are restored or have a rule.
     pub(super) given: HashMap<String, Vec<Acl>>,
 }
 
@@ -150,9 +149,17 @@ impl NewAcls {
         path.is_reserved() || path.is_within(self.hosts.path())
     }
 
+    /// Returns which of the znodes that a plan creates not everybody may change, by ACL.
+    pub(super) fn restricted_of(mut self, plan: &Plan) -> Vec<Restricted> {
+        let ruled = plan.acls.created.iter();
+        self.given
+            .extend(ruled.map(|(path, acl)| (path.as_str().to_owned(), sent_acl(acl))));
+        self.restricted(plan.parts().0.iter().map(Change::path))
+    }
+
     /// Returns which of the new znodes not everybody may change, by ACL.
     pub(super) fn restricted<'a>(&self, paths: impl Iterator<Item = &'a ZnodePath>) -> Vec<Restricted> {
-        if self.others.as_deref().is_some_and(is_open) {
+        if self.others.as_deref().is_some_and(is_open) && self.given.is_empty() {
             return Vec::new();
         }
         let mut found: Vec<(&[Acl], Restricted)> = Vec::new();
@@ -205,17 +212,13 @@ fn restricted(acls: &[Acl], first: &ZnodePath) -> Restricted {
 
 /// Returns the entries of an ACL, without hashes of passwords.
 pub(super) fn entries(acls: &[Acl]) -> Vec<String> {
-    let entry = |acl: &Acl| format!("{}:{}", who(acl), letters(acl.permissions));
+    let entry = |acl: &Acl| format!("{}:{}", who(acl), acl::letters(acl.permissions.0));
     acls.iter().map(entry).collect()
 }
 
 /// Returns an entry's scheme and id, without the hash of a password.
 fn who(acl: &Acl) -> String {
-    let id = match acl.identity.scheme.as_str() {
-        "digest" => acl.identity.id.split(':').next().unwrap_or_default(),
-        _ => acl.identity.id.as_str(),
-    };
-    printable(&format!("{}:{id}", acl.identity.scheme.as_str())).into_owned()
+    printable(&acl::Identity::new(&acl.identity.scheme, &acl.identity.id).label()).into_owned()
 }
 
 fn reader(acl: &Acl) -> String {
@@ -223,11 +226,6 @@ fn reader(acl: &Acl) -> String {
         "auth" => "treekeeper".to_owned(),
         _ => who(acl),
     }
-}
-
-fn letters(permission: Permissions) -> String {
-    let all = LETTERS.iter().filter(|(_, one)| permission.has(*one));
-    all.map(|(letter, _)| *letter).collect()
 }
 
 /// Returns `given` with the right to read for all who have it in `root`.

@@ -24,6 +24,7 @@ pub(super) fn found(reads: Reads) -> Vec<Found> {
 pub(super) fn stat_of(stat: &treekeeper_zookeeper::Stat) -> Stat {
     Stat {
         version: stat.version,
+        acl_version: stat.aversion,
         czxid: stat.czxid,
         mzxid: stat.mzxid,
         pzxid: stat.pzxid,

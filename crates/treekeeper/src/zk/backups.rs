@@ -122,6 +122,7 @@ pub async fn read_backup(
             data: data.into(),
             acl: parts.get(&located.part).ok_or_else(damaged)?.1.clone(),
             is_deleted: located.deleted,
+            replaced: located.replaced,
         });
     }
     Ok(originals)

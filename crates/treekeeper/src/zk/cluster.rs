@@ -2,8 +2,10 @@
 
 use treekeeper_core::exchange::{FollowLinks, ReadCluster};
 use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_core::model::cluster::{STATE_PATH, StateReading};
 use treekeeper_core::model::links::{Known, LinkError};
 use treekeeper_core::model::printable;
+use treekeeper_core::model::{DataVersion, SecretPaths, Zxid};
 use treekeeper_core::operation::Depth;
 
 use super::{Session, ZkError};
@@ -45,4 +47,17 @@ pub async fn read_links<T>(
     question: impl FnMut(&Known) -> Result<T, LinkError>,
 ) -> Result<Result<T, LinkError>, ZkError> {
     session.run(&mut FollowLinks::new(question)).await
+}
+
+/// Returns the znodes that the state lists as holding decrypted data; none if it may not be read.
+///
+/// # Errors
+/// A lost session, the request deadline.
+pub async fn decrypted(session: &Session) -> Result<SecretPaths, ZkError> {
+    let read = || session.client.get_data(STATE_PATH);
+    match session.repeat("reading", STATE_PATH, read).await {
+        Ok((data, _)) => Ok(StateReading::new(&data, DataVersion(0), Zxid(0)).decrypted()),
+        Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => Ok(SecretPaths::default()),
+        Err(error) => Err(error),
+    }
 }

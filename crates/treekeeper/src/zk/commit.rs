@@ -10,8 +10,8 @@ use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, Verdict};
 use treekeeper_core::plan::Plan;
 
+use super::acl_calls::set_acls;
 use super::lock::unique_id;
-use super::new_acls::created;
 use super::{Session, ZkError};
 
 /// Applies the commitment's transactions in order: the first alone, then at most as many at once as it
@@ -53,8 +53,13 @@ pub async fn commit(
                 }
             });
         }
+        if let Some(calls) = pipeline.acl_calls() {
+            let replies = set_acls(session, calls).await;
+            pipeline.heard_acls(replies);
+            continue;
+        }
         let Some(heard) = in_flight.next().await else {
-            return (pipeline.end(), acls.restricted(created(plan)));
+            return (pipeline.end(), acls.restricted_of(plan));
         };
         session.progress().advance(pipeline.heard(heard));
     }

@@ -7,6 +7,7 @@
 
 mod access;
 mod acl;
+mod acl_calls;
 mod answer;
 mod backups;
 mod client;
@@ -36,8 +37,9 @@ mod watch;
 
 pub use access::{Reach, denied, identities, reach, read_acls};
 pub use acl::NewAcl;
+pub use acl_calls::{found_acls, survey};
 pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store};
-pub use cluster::{read_cluster, read_links};
+pub use cluster::{decrypted, read_cluster, read_links};
 pub use commit::{check_on_server, commit, differing};
 pub use contenders::{Broken, break_candidate, contenders, lock_nodes};
 pub use error::ZkError;

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::backup::is_backup;
+use treekeeper_core::model::{ZnodePath, acl};
 use treekeeper_core::operation::{Commitment, Restricted};
 use treekeeper_core::plan::{Change, Plan};
-use treekeeper_zookeeper::{Acl, Error, ErrorCode};
+use treekeeper_zookeeper::{Acl, Error, ErrorCode, Permissions};
 
 use super::acl::{NewAcl, NewAcls, is_open, readable, sent_acl};
 use super::{Session, ZkError};
@@ -16,7 +16,7 @@ use super::{Session, ZkError};
 const IN_FLIGHT_MAX: usize = 128;
 
 /// Returns the znodes that a plan creates.
-pub(super) fn created(plan: &Plan) -> impl Iterator<Item = &ZnodePath> {
+fn created(plan: &Plan) -> impl Iterator<Item = &ZnodePath> {
     plan.parts().0.iter().map(Change::path)
 }
 
@@ -28,7 +28,7 @@ pub async fn restricted(session: &Session, plan: &Plan) -> Result<Vec<Restricted
     if created(plan).next().is_none() {
         return Ok(Vec::new());
     }
-    Ok(session.acls_of(plan).await?.restricted(created(plan)))
+    Ok(session.acls_of(plan).await?.restricted_of(plan))
 }
 
 /// Returns the same for a new znode in each of these.
@@ -53,10 +53,28 @@ impl Session {
         self.repeat(READING, NEW, || self.new_acls(parents())).await
     }
 
+    /// Returns the ACL of a rule as it is sent.
+    ///
+    /// Our own digest is left to the server to spell out: one that hashes with another algorithm would lock us out.
+    pub(super) fn ruled_acl(&self, acl: &acl::Acl) -> Vec<Acl> {
+        let own = self
+            .own_identity
+            .as_ref()
+            .filter(|own| own.scheme == "digest" && !self.has_certificate);
+        let entry = |(identity, permissions): (acl::Identity, i32)| match own == Some(&identity) {
+            true => Acl::new(Permissions(permissions), "auth", ""),
+            false => Acl::new(Permissions(permissions), &identity.scheme, &identity.id),
+        };
+        acl.grants().map(entry).collect()
+    }
+
     /// Returns the ACLs of what a commitment creates. Znodes that it restores get their saved ACLs first where theirs
     /// allow more, so that the old data reach no new readers.
     pub(super) async fn acls_for(&self, commitment: &Commitment) -> Result<NewAcls, ZkError> {
         let mut acls = self.acls_of(commitment.plan()).await?;
+        for (path, acl) in &commitment.plan().acls.created {
+            acls.given.insert(path.as_str().to_owned(), self.ruled_acl(acl));
+        }
         for (path, saved) in commitment.acls() {
             let restorable = (!is_backup(path)).then(|| saved.restorable(self.is_authenticated));
             acls.given.insert(

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
+use sha1::{Digest, Sha1};
 use smart_default::SmartDefault;
+use treekeeper_core::model::acl::Identity;
 use treekeeper_core::model::cluster::HostsPath;
 
 use super::acl::NewAcl;
@@ -66,6 +69,21 @@ impl SessionOptions {
     pub fn is_authenticated(&self) -> bool {
         let has_certificate = self.tls.as_ref().is_some_and(|files| files.identity.is_some());
         self.credentials.is_some() || has_certificate
+    }
+
+    /// Returns the identity that follows from the credentials, without asking the server.
+    pub(super) fn own_identity(&self) -> Option<Identity> {
+        match self.credentials.as_ref()? {
+            Credentials::Digest(both) => {
+                let (user, hash) = (
+                    both.split(':').next()?,
+                    BASE64_STANDARD.encode(Sha1::digest(both)),
+                );
+                Some(Identity::new("digest", &format!("{user}:{hash}")))
+            }
+            Credentials::Sasl(user, _) => Some(Identity::new("sasl", user)),
+            Credentials::Kerberos(_) => None,
+        }
     }
 
     /// Returns whether a configured ACL of new znodes leaves them to us too.

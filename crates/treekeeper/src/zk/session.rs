@@ -14,6 +14,7 @@ use treekeeper_zookeeper::{
     Acl, AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
 };
 
+use treekeeper_core::model::acl::Identity;
 use treekeeper_core::model::cluster::HostsPath;
 use treekeeper_core::model::{ZnodePath, from_hex, hex, printable};
 
@@ -35,6 +36,10 @@ pub struct Session {
     pub(super) new_acl: NewAcl,
     /// Whether it has an identity besides its address.
     pub(super) is_authenticated: bool,
+    /// The identity that follows from the credentials.
+    pub(super) own_identity: Option<Identity>,
+    /// Whether it has a client certificate, which may be a second identity.
+    pub(super) has_certificate: bool,
     /// The ACL of `/`, once this operation has read it.
     pub(super) root_acl: Arc<OnceCell<Vec<Acl>>>,
     progress: Arc<Progress>,
@@ -119,6 +124,8 @@ impl Session {
             listed_hosts: options.listed_hosts.clone(),
             new_acl: options.new_acl.clone(),
             is_authenticated: options.is_authenticated(),
+            own_identity: options.own_identity(),
+            has_certificate: options.tls.as_ref().is_some_and(|files| files.identity.is_some()),
             root_acl: Arc::default(),
             progress: Arc::default(),
         }

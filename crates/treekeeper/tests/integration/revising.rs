@@ -134,10 +134,12 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
                 roots,
                 mounted,
                 ownership,
+                acl_rules,
+                encrypted,
             } = *desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {nodes:?}"
+                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {nodes:?}"
             ))
         }
         other => Err(format!("{other:?}")),

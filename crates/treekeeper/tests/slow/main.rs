@@ -14,4 +14,5 @@ mod kerberos;
 mod linear;
 mod nginx;
 mod parts;
+mod sops;
 mod torture;

@@ -315,6 +315,7 @@ impl TreeReader {
         *self.tree.content_mut(node) = LiveNode {
             data,
             version: DataVersion(stat.version),
+            acl_version: stat.acl_version,
             czxid: Zxid(stat.czxid),
             mzxid: Zxid(stat.mzxid),
             mtime_ms: stat.mtime_ms,

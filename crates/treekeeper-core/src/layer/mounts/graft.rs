@@ -197,6 +197,10 @@ impl Grafter<'_> {
     fn joined_leaves(&mut self, layers: &[Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
         let mut read = Vec::new();
         for (declared, files) in layers {
+            if let Some(leaves) = &declared.decrypted {
+                read.push(leaves.clone());
+                continue;
+            }
             for MountedFile { path, data } in files {
                 if is_lfs_pointer(data) {
                     self.found.push(refusal::lfs_pointer(declared, path));

@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub use export::{ExportedFiles, export_files};
 pub use graft::{mount, patch};
 
-use super::LayerLimits;
+use super::{LayerLimits, Leaves};
 use crate::model::{Layout, Mount, SharedBytes, check_name};
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
@@ -33,6 +33,8 @@ pub struct Declared {
     beside: String,
     /// The bytes of the declaration.
     span: Range<usize>,
+    /// The keys of an encrypted `leaves` file, which take the place of its bytes.
+    pub(super) decrypted: Option<Leaves>,
 }
 
 impl Declared {
@@ -47,6 +49,7 @@ impl Declared {
             source,
             beside: ".".to_owned(),
             span,
+            decrypted: None,
         }
     }
 
@@ -65,6 +68,7 @@ impl Declared {
         Declared {
             mount: mount.clone(),
             span: 0..text.len(),
+            decrypted: None,
             beside: ".".to_owned(),
             source: Arc::new(SourceFile {
                 name: "[[mount]] in the machine configuration".to_owned(),

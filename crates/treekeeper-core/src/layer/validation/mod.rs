@@ -216,8 +216,12 @@ fn unparsable(
     ))
 }
 
-/// Returns the data of a znode, unless it only holds other znodes.
+/// Returns the data of a znode, unless it only holds other znodes, or decrypted data: a committer's schema would tell
+/// what they are.
 fn content(desired: &DesiredTree, id: NodeId, format: Format) -> Option<&SharedBytes> {
+    if !desired.encrypted.is_empty() && desired.encrypted.contains_key(&desired.tree.path(id)) {
+        return None;
+    }
     let data = &desired.tree.content(id).data;
     // A znode of a tree file without properties holds `{}`.
     let is_blank = data.is_empty() || (format != Format::Json && **data == *b"{}");

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::roots::{self, RootNames, Roots};
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, StopNote};
-use crate::model::{ClusterVersion, DataVersion, Revision, Zxid, hex, json_value, printable};
+use crate::model::{ClusterVersion, DataVersion, Revision, SecretPaths, Zxid, hex, json_value, printable};
 
 /// The only schema of the state node that this release writes and reads.
 pub const STATE_SCHEMA: u32 = 1;
@@ -136,6 +136,12 @@ pub struct ClusterState {
     /// complete sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protected: Vec<String>,
+    /// The identities that `self` of the ACL rules stood for, without hashes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub identities: Vec<String>,
+    /// The znodes that hold decrypted data, or ever did; `PATH/**` stands for a subtree.
+    #[serde(default, skip_serializing_if = "SecretPaths::is_empty")]
+    pub decrypted: SecretPaths,
     /// The digest of the tree of `commit` (`plan::TreeDigest`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tree_sha256: Option<String>,
@@ -205,6 +211,8 @@ impl ClusterState {
             steps: 0,
             pinned: None,
             protected: Vec::new(),
+            identities: Vec::new(),
+            decrypted: SecretPaths::default(),
             tree_sha256: None,
             seen: None,
             seen_sha256: None,
@@ -254,6 +262,8 @@ impl ClusterState {
             && self.hosts == other.hosts
             && self.pinned == other.pinned
             && self.protected == other.protected
+            && self.identities == other.identities
+            && self.decrypted == other.decrypted
             && self.roots == other.roots
             && self.orphans == other.orphans
     }
@@ -360,6 +370,13 @@ impl StateReading {
             StateReading::Present(state, _) => Some(state),
             StateReading::Absent | StateReading::Unreadable(_) => None,
         }
+    }
+
+    /// Returns the znodes whose data are secret because they were decrypted.
+    pub fn decrypted(&self) -> SecretPaths {
+        self.state()
+            .map(|state| state.decrypted.clone())
+            .unwrap_or_default()
     }
 
     /// Returns whether batches of some sync are under way or were left.

@@ -4,14 +4,17 @@ use super::{
     MASK, Neighbors, bytes_without_secrets, is_one_of, is_secret_place, items_behind_options, keys_beside,
     looks_secret, without_secrets,
 };
-use crate::model::{LiveTree, Properties, Text, Value, ZnodePath, decode, encode};
+use crate::model::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath, decode, encode};
 
-/// Masks the secrets in the data of every znode; these names look secret, too.
+/// Masks the secrets in the data of every znode; these names look secret, too, and of decrypted data nothing is left.
 ///
 /// Targets of links stay: they are paths.
-pub fn mask_tree(tree: &mut LiveTree, extra: &[String]) {
+pub fn mask_tree(tree: &mut LiveTree, extra: &[String], decrypted: &SecretPaths) {
     let mask = |id| {
         let (path, data) = (tree.path(id), &tree.content(id).data);
+        if decrypted.has(&path) {
+            return (id, MASK.as_bytes().to_vec());
+        }
         let neighbors = Neighbors::of(&path, |other| {
             tree.find(other).map(|id| &tree.content(id).data[..])
         });

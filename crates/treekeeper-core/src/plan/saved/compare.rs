@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::write::{write_properties, write_properties_as_first_release};
+use super::write::{saved_acls, write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
 use crate::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
 use crate::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
@@ -117,7 +117,31 @@ impl SavedPlan {
             }
         }
         stale.extend(now.into_values().map(|change| added(change, live)));
+        stale.extend(self.stale_acls(plan, remaining));
         stale.sort_by(|left, right| left.path.cmp(&right.path));
+        stale
+    }
+
+    /// Returns where `plan` writes other ACLs than this one, or over other ones.
+    fn stale_acls(&self, plan: &Plan, remaining: Remaining) -> Vec<StaleItem> {
+        const NONE: &str = "no ACL to set";
+        let words = |labels: &[String], version: Option<i32>| {
+            let version = version.filter(|_| remaining == Remaining::Whole);
+            let over = version.map(|version| format!(" over ACL version {version}"));
+            format!("{} to set{}", labels.join(" "), over.unwrap_or_default())
+        };
+        let saved = self.acls.iter();
+        let mut saved: BTreeMap<&str, String> = saved
+            .map(|it| (&*it.path, words(&it.acl, it.acl_version)))
+            .collect();
+        let mut stale = Vec::new();
+        for (path, acl, version) in saved_acls(plan) {
+            let expected = saved.remove(path.as_str()).unwrap_or_else(|| NONE.to_owned());
+            let found = words(&acl.labels(), version);
+            stale.extend((expected != found).then(|| StaleItem::new(path.as_str(), expected, found)));
+        }
+        let gone = saved.into_iter().filter(|_| remaining == Remaining::Whole);
+        stale.extend(gone.map(|(path, expected)| StaleItem::new(path, expected, NONE)));
         stale
     }
 

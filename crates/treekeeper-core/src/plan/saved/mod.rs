@@ -126,6 +126,18 @@ pub struct SavedOperation {
     properties: Option<serde_json::Value>,
 }
 
+/// An ACL that a saved plan writes.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SavedAcl {
+    path: String,
+    /// Without the hashes of digests.
+    acl: Vec<String>,
+    /// `None` for a new znode.
+    #[serde(default)]
+    acl_version: Option<i32>,
+}
+
 /// When and by whom a plan was made.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -153,6 +165,7 @@ pub struct SavedPlan {
     hosts: Option<HostsBase>,
     state: Option<StateBase>,
     operations: Vec<SavedOperation>,
+    acls: Vec<SavedAcl>,
 }
 
 /// Why a file is not a plan that can be applied.
@@ -207,6 +220,8 @@ struct File {
     #[serde(rename = "refused_by")]
     _refused_by: IgnoredAny,
     operations: Vec<SavedOperation>,
+    #[serde(default)]
+    acls: Vec<SavedAcl>,
     #[serde(rename = "spared")]
     _spared: IgnoredAny,
     #[serde(rename = "orphans")]
@@ -274,12 +289,13 @@ impl SavedPlan {
             hosts: file.hosts,
             state: file.state,
             operations: file.operations,
+            acls: file.acls,
         })
     }
 
     /// Returns whether there is nothing to write but the cluster's own nodes.
     pub fn is_empty(&self) -> bool {
-        self.operations.is_empty()
+        self.operations.is_empty() && self.acls.is_empty()
     }
 }
 

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use super::{Base, Canonical, DIGEST, KIND, SCHEMA};
+use crate::model::acl::Acl;
 use crate::model::secret::first_release;
 use crate::model::{Bump, HashKey, OnDrift, Overlay, Revision, Text, Value, ZnodePath, Zxid, decode};
-use crate::plan::json::{list, string, text, write_orphan, write_spared, write_value};
+use crate::plan::json::{list, string, text, write_acl, write_orphan, write_spared, write_value};
 use crate::plan::secrets::value_bytes;
 use crate::plan::{Change, Plan, Secrets};
 
@@ -55,10 +56,31 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &Saving<'_>) -> fmt::Res
     list(&mut out, "operations", &plan.changes, |out, change| {
         operation(out, (plan, change), &parents, saving)
     })?;
+    let acls = saved_acls(plan);
+    if !acls.is_empty() {
+        list(&mut out, "acls", &acls, |out, (path, acl, version)| {
+            out.write_str("{\"path\":")?;
+            string(out, path.as_str())?;
+            write_acl(out, "acl", acl)?;
+            version
+                .iter()
+                .try_for_each(|it| write!(out, ",\"acl_version\":{it}"))?;
+            out.write_str("}")
+        })?;
+    }
     list(&mut out, "spared", &plan.spared, write_spared)?;
     list(&mut out, "orphans", &plan.orphans, write_orphan)?;
     let digest = out.canonical.finish();
     write!(out.out, ",\n{DIGEST}:\"{digest}\"}}\n")
+}
+
+/// Returns each ACL that a plan writes, with the ACL version that it expects of an existing znode.
+pub(super) fn saved_acls(plan: &Plan) -> Vec<(&ZnodePath, &Acl, Option<i32>)> {
+    let created = plan.acls.created.iter().map(|(path, acl)| (path, &**acl, None));
+    let changed = plan.acls.changes.iter();
+    created
+        .chain(changed.map(|it| (&it.path, &*it.new, Some(it.old.version))))
+        .collect()
 }
 
 fn head(out: &mut impl Write, plan: &Plan, saving: &Saving<'_>) -> fmt::Result {

@@ -38,6 +38,7 @@ fn one_sentence_says_how_the_cluster_is() {
 fn the_worst_counts_for_the_health() {
     let known = |create| {
         Drift::Known(Counts {
+            acl: 0,
             create,
             set: 0,
             delete: 0,
@@ -70,6 +71,7 @@ fn the_worst_counts_for_the_health() {
 fn a_program_reads_the_counts_of_a_drift_or_nothing() {
     let report = |drift| StatusReport::of(&cluster("\"v1\"", &[("a", None)]), &[], drift);
     let known = report(Drift::Known(Counts {
+        acl: 0,
         create: 1,
         set: 2,
         delete: 3,

@@ -12,7 +12,7 @@ use treekeeper_core::capture::{self, Drifted};
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::file_path::spelled;
-use treekeeper_core::model::{Layers, SharedBytes, ZnodePath, printable};
+use treekeeper_core::model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
 use treekeeper_core::operation::Scope;
 use treekeeper_core::plan::Change;
 use treekeeper_core::report::capture::CaptureReport;
@@ -121,11 +121,11 @@ impl Checkout {
     /// Files that can't be read or written, or that changed meanwhile.
     pub fn capture(
         &self,
-        drift: &[Drifted],
+        (drift, secret): (&[Drifted], &SecretPaths),
         writing: Writing,
     ) -> Result<Result<CaptureReport, Vec<Diagnostic>>, Problem> {
         let base = self.top.join(&self.directory);
-        let copy = match read::working_copy(&base, &self.layers, &self.rules, &self.limits)? {
+        let copy = match read::working_copy(&base, &self.layers, (&self.rules, secret), &self.limits)? {
             Ok(copy) => copy,
             Err(found) => return Ok(Err(found)),
         };

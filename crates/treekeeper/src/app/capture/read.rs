@@ -4,8 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_core::capture::WorkingCopy;
+use treekeeper_core::layer::EncryptedFiles;
 use treekeeper_core::layer::{self, Declared, Rules};
 use treekeeper_core::model::file_path;
+use treekeeper_core::model::{Layout, SecretPaths, SharedBytes};
 use treekeeper_core::treefile::{Diagnostic, FileValues, SourceFile};
 
 use crate::app::problem::Problem;
@@ -18,14 +20,15 @@ use crate::git::{self, Below, GitError, OfDirectory, ReadLimits};
 pub(super) fn working_copy(
     base: &Path,
     layers: &[String],
-    rules: &Rules,
+    (rules, secret): (&Rules, &SecretPaths),
     limits: &ReadLimits,
 ) -> Result<Result<WorkingCopy, Vec<Diagnostic>>, Problem> {
     let mut copy = WorkingCopy {
         rules: rules.clone(),
+        secret: secret.clone(),
         ..WorkingCopy::default()
     };
-    let (mut tree_files, mut validate) = (Vec::new(), Vec::new());
+    let (mut tree_files, mut validate, mut encrypted) = (Vec::new(), Vec::new(), Vec::new());
     for layer in layers {
         let directory = base.join(layer);
         let named = |file: SourceFile| SourceFile {
@@ -45,6 +48,7 @@ pub(super) fn working_copy(
         };
         copy.mounts
             .extend(settings.mounts.into_iter().map(|it| it.below(layer)));
+        encrypted.extend(settings.encrypted.into_iter().map(|it| it.below(layer)));
         validate.extend(
             settings
                 .validate
@@ -79,7 +83,40 @@ pub(super) fn working_copy(
         copy.tree_files.push(name);
     }
     add_mounted(&mut copy, &mut below)?;
+    hide_encrypted(&mut copy, &encrypted);
     Ok(schemas::compile(validate, base, limits).map(|checks| WorkingCopy { checks, ..copy }))
+}
+
+/// Puts stand-ins in place of the encrypted files, so that the copy has their znodes without any key.
+fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
+    let is_hidden = |it: &mut Declared| {
+        it.mount.layout == Layout::Leaves && EncryptedFiles::of(encrypted, &it.mount.from).is_some()
+    };
+    for declared in copy.mounts.extract_if(.., is_hidden) {
+        // Which of its keys are secret is unknown, and so is where a new one belongs.
+        copy.secret.add_subtree(&declared.mount.at);
+    }
+    let names: Vec<String> = copy
+        .files
+        .keys()
+        .filter(|it| !copy.tree_files.contains(it))
+        .cloned()
+        .collect();
+    for name in names {
+        let Some(rule) = EncryptedFiles::of(encrypted, &name) else {
+            continue;
+        };
+        let is_below = |it: &Declared| {
+            engine::within(name.as_bytes(), it.mount.from.as_bytes()).is_some_and(|rest| !rest.is_empty())
+        };
+        if copy.mounts.iter().any(is_below) {
+            copy.files.remove(&name);
+            copy.files
+                .insert(rule.plain_name(&name).to_owned(), SharedBytes::default());
+        } else {
+            copy.files.insert(name, SharedBytes::default());
+        }
+    }
 }
 
 fn add_mounted(copy: &mut WorkingCopy, below: &mut dyn Below) -> Result<(), GitError> {

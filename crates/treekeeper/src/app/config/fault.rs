@@ -3,7 +3,7 @@
 use super::catalogue::keys;
 
 /// Sections that name secrets, in which people may write one itself.
-pub const SECRET_SECTIONS: [&str; 4] = ["auth", "webhook", "notify", "commit_status"];
+pub const SECRET_SECTIONS: [&str; 5] = ["auth", "acl.principals", "webhook", "notify", "commit_status"];
 /// The end of the keys that name secrets in `[serve.oidc]`.
 pub const SECRET_KEY: &str = "_secret";
 /// Keys of those sections that take one of a few words.

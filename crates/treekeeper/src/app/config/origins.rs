@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::secret::masked_text;
+use treekeeper_core::model::secret::{MASK, masked_text};
 
 use super::catalogue::{KeyEntry, keys};
 use super::environment;
@@ -146,7 +146,15 @@ fn elsewhere(key: &KeyEntry, layers: &[Layer]) -> Option<(toml::Value, Origin)> 
             Source::File(path) => Origin::File(path.clone()),
             Source::Environment => Origin::Environment(environment::set(key)?.0),
         };
-        Some((value.clone(), origin))
+        let is_principals = key.key == "acl.principals";
+        Some((
+            if is_principals {
+                without_hashes(value.clone())
+            } else {
+                value.clone()
+            },
+            origin,
+        ))
     })
 }
 
@@ -162,6 +170,23 @@ fn given(key: &str, overrides: &Overrides) -> Option<String> {
         "overlay" => overrides.overlay.map(|overlay| overlay.into_str().to_owned()),
         "lock" => overrides.lock.as_ref().map(LockStyle::to_string),
         _ => None,
+    }
+}
+
+/// Masks the hash, or the password, of each digest among principals.
+fn without_hashes(value: toml::Value) -> toml::Value {
+    match value {
+        toml::Value::String(text) => match text.strip_prefix("digest:") {
+            Some(id) => format!("digest:{}:{MASK}", id.split_once(':').unwrap_or_default().0).into(),
+            None => text.into(),
+        },
+        toml::Value::Array(all) => toml::Value::Array(all.into_iter().map(without_hashes).collect()),
+        toml::Value::Table(all) => toml::Value::Table(
+            all.into_iter()
+                .map(|(key, it)| (key, without_hashes(it)))
+                .collect(),
+        ),
+        other => other,
     }
 }
 

@@ -77,7 +77,11 @@ pub fn repository(
         let took = started.elapsed();
         let (files, settings) = source.read(&revision)?;
         let files: Vec<_> = files.into_iter().map(Arc::new).collect();
-        let with_values = source.with_file_values(&revision, files.iter().map(|file| &**file), rules)?;
+        let mut with_values = source.with_file_values(&revision, files.iter().map(|file| &**file), rules)?;
+        let mut vault = layer::Vault::new((), &settings.encrypted);
+        with_values
+            .iter_mut()
+            .for_each(|rules| vault.seal_values(&mut rules.files));
         let (desired, errors) = layer::read(&files, with_values.as_ref().unwrap_or(rules));
         let defined = desired.iter().flat_map(|desired| desired.roots.keys());
         roots.extend(defined.map(|root| ZnodePath::root().join(root)));

@@ -4,6 +4,7 @@
 
 use clap::Args;
 use treekeeper_core::code::Code;
+use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::plan::Change;
@@ -60,7 +61,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         status::deployed(session).await
     }))?;
     let syncer = syncer(&settings, connection.clone(), LockWait::default())?;
-    let mut changes: Vec<Change> = Vec::new();
+    let (mut changes, mut secret) = (Vec::<Change>::new(), SecretPaths::default());
     for path in paths {
         let within = (!path.is_root()).then_some(path);
         let job = sync::drift(&syncer, &repository, &compared, within.clone());
@@ -76,6 +77,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
             return Err(status::unmanaged(&within, compared.revision.as_str()));
         }
         changes.extend_from_slice(&plan.changes);
+        secret.clone_from(&plan.secret);
     }
     let drift = block_on(on_session(&connection, async |session| {
         capture::drifted(session, &changes).await
@@ -98,7 +100,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     } else {
         Writing::Files
     };
-    match checkout.capture(&drift, writing)? {
+    match checkout.capture((&drift, &secret), writing)? {
         Ok(report) => print(global, &report),
         Err(found) => {
             if global.json {

@@ -79,7 +79,7 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
         return Ok(ending::report(&receipt, settings.secret_names(), Command::Plan));
     }
     let plan = receipt.plan.clone().unwrap_or_default();
-    if let Some(within) = within.filter(|_| plan.managed == 0 && plan.is_empty()) {
+    if let Some(within) = within.filter(|_| plan.managed == 0 && !plan.has_differences()) {
         return Err(status::unmanaged(&within, deployed.as_str()));
     }
     let view = View {
@@ -94,7 +94,7 @@ pub fn run(global: &Global, options: &DiffArgs) -> Result<Exit, Problem> {
              `treekeeper sync --repair --revision {deployed:.12}`"
         ));
     }
-    Ok(if options.exit_code && !plan.is_empty() {
+    Ok(if options.exit_code && plan.has_differences() {
         Exit::Differences
     } else {
         Exit::Done

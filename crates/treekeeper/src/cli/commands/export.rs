@@ -30,6 +30,7 @@ use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_bytes, print_json};
 use crate::cli::{reply, say};
 use crate::git::SETTINGS_FILE;
+use crate::zk::SessionOptions;
 
 /// How many znodes that are left out are named; more would hide the first.
 const LEFT_OUT_SHOWN_MAX: usize = 100;
@@ -39,6 +40,7 @@ const USED_SHOWN_MAX: usize = 5;
 const EXAMPLES: &str = "Examples:
   treekeeper export /crm -o crm.zk                          export properties as a tree file
   treekeeper export --layout files --mount /configs solr    export Solr's configsets as plain files
+  treekeeper export --acl /configs >> treekeeper.toml       export the ACLs as rules
 
 After you commit an export, the plan is empty.";
 
@@ -93,6 +95,9 @@ pub struct ExportArgs {
     /// secrets can be guessed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["ephemeral", "name", "python2", "strict", "all", "output"])]
     snapshot: Option<PathBuf>,
+    /// Write the subtree's ACLs as [[acl.rule]] sections for the repository file, instead of its data
+    #[arg(long, conflicts_with_all = ["layout", "directory", "mount", "ephemeral", "name", "python2", "all", "values", "snapshot"])]
+    acl: bool,
 }
 
 /// Prints or writes the live tree as a tree file, or as a snapshot.
@@ -100,8 +105,52 @@ pub fn run(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     match (&options.snapshot, options.layout, &options.directory) {
         (Some(file), ..) => export_snapshot(global, options, file),
         (None, Some(layout), Some(place)) => export_files(global, options, layout, place),
+        (None, ..) if options.acl => export_rules(global, options),
         (None, ..) => export(global, options),
     }
+}
+
+/// Prints or writes the ACLs of the subtree as rules.
+fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
+    let path = znode_path(&options.path)?;
+    let rules = block_on(on_session(&global.settings()?.connection()?, async |session| {
+        Subtree::read(session, &path).await?.acl_rules(session).await
+    }))?;
+    let is_complete = rules.left_out.is_empty();
+    if (is_complete || !options.strict) && !(global.json && options.output.is_none()) {
+        write(options.output.as_deref(), &rules.text())?;
+    }
+    if !is_complete {
+        let named: Vec<_> = rules.left_out.iter().map(|path| printable(path)).collect();
+        let named = listed(&named, USED_SHOWN_MAX);
+        say::warning(&format!(
+            "no rule describes {named}: the ACL cannot be read, or the name has a *"
+        ));
+    }
+    if global.json {
+        let (outcome, codes) = match is_complete {
+            true => (OutcomeWord::Ok, Vec::new()),
+            false => (OutcomeWord::Failed, vec![Code::EXPORT_INCOMPLETE]),
+        };
+        print_json(&Reply::new(outcome, codes, &rules))?;
+    }
+    Ok(if is_complete { Exit::Done } else { Exit::Error })
+}
+
+/// Reads the subtree whose data are exported, and warns of decrypted data in it.
+fn read(connection: &SessionOptions, path: &ZnodePath) -> Result<Subtree, Problem> {
+    let subtree = block_on(on_session(connection, async |session| {
+        Subtree::read(session, path).await
+    }))?;
+    let decrypted = subtree.decrypted();
+    let named: Vec<_> = decrypted.iter().map(|path| printable(path.as_str())).collect();
+    if !named.is_empty() {
+        let named = listed(&named, USED_SHOWN_MAX);
+        say::warning(&format!(
+            "the export contains the decrypted data of {named}: do not commit it"
+        ));
+    }
+    Ok(subtree)
 }
 
 /// Writes the subtree as files, and mounts them if that is asked for.
@@ -131,9 +180,7 @@ fn export_files(
         true => Some(files::mount_of(&path, directory, layout)?),
         false => None,
     };
-    let subtree = block_on(on_session(&connection, async |session| {
-        Subtree::read(session, &path).await
-    }))?;
+    let subtree = read(&connection, &path)?;
     let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &settings.rules());
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
@@ -189,9 +236,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let path = znode_path(&options.path)?;
-    let subtree = block_on(on_session(&connection, async |session| {
-        Subtree::read(session, &path).await
-    }))?;
+    let subtree = read(&connection, &path)?;
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),

@@ -62,7 +62,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
         options.paths.clone()
     };
     let files = TreeFiles::read(&paths, &settings.read_limits())?;
-    let verdict = files.judge(&settings.rules())?;
+    let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let (found, secrets) = (&verdict.diagnostics, settings.secret_names());
     match format {
         FormatArg::Json => {

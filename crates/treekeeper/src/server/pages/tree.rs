@@ -340,6 +340,7 @@ fn defined(found: &DefinedReport) -> Files {
                 "The live znode differs from the deployed commit, in a masked secret, in whitespace, or after the \
                  first 5,000 lines.".to_owned()
             }
+            LiveWord::NotCompared => "The file is encrypted, and was not compared.".to_owned(),
             LiveWord::Differs => "The live znode differs from the deployed commit.".to_owned(),
             LiveWord::Missing => "The deployed commit defines this znode, but it does not exist.".to_owned(),
         },

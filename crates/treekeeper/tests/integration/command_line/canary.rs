@@ -6,6 +6,7 @@ use std::path::Path;
 
 use treekeeper_zookeeper::{Acl, Permissions};
 
+use super::encrypted::{Keyed, PLANTED, ZNODES};
 use super::scene::Scene;
 use crate::support::other_client::wait;
 use crate::support::treekeeper::Output;
@@ -38,7 +39,7 @@ impl Law {
     fn judge(&mut self, what: &str, text: &str) {
         for line in text
             .lines()
-            .filter(|line| CANARIES.iter().any(|it| line.contains(it)))
+            .filter(|line| CANARIES.iter().chain([&PLANTED]).any(|it| line.contains(it)))
         {
             self.faults.push(format!("{what}: {line}"));
         }
@@ -273,4 +274,70 @@ fn errors_of_the_server_show_no_secret() {
         law.run(&scene, &["parse", "bad.zk"]);
     }
     law.hold(&scene, 8);
+}
+
+#[test]
+fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
+    let keyed = Keyed::synced();
+    let (scene, keeper) = (&keyed.secured.scene, &keyed.secured.keeper);
+    let hook = scene.treekeeper.home().join("hook.json");
+    keyed.configure(
+        "",
+        &format!(
+            "[[before_sync]]\nrun = ['sh', '-c', 'cat >> {}']\n",
+            hook.display()
+        ),
+    );
+    let [plan, snapshot] =
+        ["plan.json", "snapshot.json"].map(|name| scene.treekeeper.home().join(name).display().to_string());
+    let mut law = Law::default();
+    let mut look = |last: &[&str]| {
+        let commands = format!(
+            "plan,plan --json,plan --format markdown,plan --full,diff,diff --json,status,history,tree --mask,acl audit,\
+             plan --out {plan},export --snapshot {snapshot},plan --against {snapshot},blame /app,blame /app motto,\
+             blame /app --json,blame /solr/conf.json,blame /spring/greeting,history show 1,history show 2 --json,\
+             set /app n=1"
+        );
+        for command in commands.split(',').chain(last.iter().copied()) {
+            let output = law.run(scene, &command.split(' ').collect::<Vec<_>>());
+            assert_ne!(output.status, 64, "{command}: {}", output.stderr);
+        }
+        for file in [&plan, &snapshot] {
+            let text = fs::read_to_string(file).unwrap_or_default();
+            let about = |line: &&str| ZNODES.iter().any(|path| line.contains(&format!("\"{path}\",")));
+            assert!(
+                text.lines()
+                    .filter(about)
+                    .all(|line| !line.contains("\"properties\": {") && !line.contains("\"secret\"")),
+                "{text}"
+            );
+        }
+    };
+    keyed.commit("two", &[]);
+    look(&["sync"]);
+    for path in ZNODES {
+        keeper.set(path, format!("{{\"{PLANTED}\": \"{PLANTED}\"}}").as_bytes());
+    }
+    look(&["sync --repair", "restore 3 --dry-run", "restore 3"]);
+    // The files become plain, or go; a machine without the key must still hide what the znodes held.
+    let mount = "[[mount]]\nat = '/solr'\nfrom = 'solr'\nlayout = 'files'\n";
+    keyed.commit(
+        "three",
+        &[
+            ("treekeeper.toml", mount),
+            ("a.zk", "/app\n  motto = 'plain'\n"),
+            ("solr/conf.json.age", ""),
+        ],
+    );
+    keyed.secured.configure("keeper", "");
+    look(&["sync"]);
+    look(&["rollback 1 --dry-run"]);
+    assert!(fs::read_to_string(&hook).unwrap().contains("\"decrypted\":true"));
+    // The backups are as closed as their znodes, so anonymous clients cannot dump them.
+    for name in keeper.children("/treekeeper/backups") {
+        if !name.ends_with("-index") {
+            keeper.delete(&format!("/treekeeper/backups/{name}"));
+        }
+    }
+    law.hold(scene, 0);
 }

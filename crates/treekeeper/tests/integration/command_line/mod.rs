@@ -4,6 +4,7 @@
 
 mod access;
 mod acl_audit;
+mod acl_rules;
 mod against;
 mod agent;
 mod agent_crashes;
@@ -28,6 +29,7 @@ mod doctor;
 mod documents;
 mod doubtful;
 mod drift;
+mod encrypted;
 mod escapes;
 mod escapes_git;
 mod explain;
@@ -73,6 +75,7 @@ mod sarif;
 mod saved_plans;
 mod scene;
 mod secrets;
+mod secured;
 mod serve;
 mod serve_access;
 mod serve_actions;

@@ -326,6 +326,7 @@ impl<'a> Cluster<'a> {
         Context {
             backup: BackupRules::default(),
             before_sync: Vec::new(),
+            acl: Default::default(),
             sync_id: uuid::Uuid::new_v4().simple().to_string(),
             actor: "a test".to_owned(),
             lock_wait: Duration::ZERO,

@@ -32,8 +32,8 @@ pub struct AuthKeys {
     /// Allows sending credentials to other machines without TLS.
     pub allow_plaintext: bool,
     /// The ACL of new znodes: "inherit" copies the parent's, "open" gives anyone all permissions, "creator" gives
-    /// them only to treekeeper, and a list such as ["world:anyone:r", "auth::cdrwa"] is used as written. The ACLs
-    /// of existing znodes are never changed.
+    /// them only to treekeeper, and a list such as ["world:anyone:r", "auth::cdrwa"] is used as written. An
+    /// [[acl.rule]] in the repository file takes precedence.
     #[default(AclKey::Word(AclWord::Inherit))]
     pub acl: AclKey,
     pub tls: Option<TlsKeys>,

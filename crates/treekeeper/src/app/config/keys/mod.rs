@@ -9,11 +9,13 @@
     reason = "the comments are written for users, not for rustdoc"
 )]
 
+mod access;
 mod agent;
 mod auth;
 mod serve;
 mod sync;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
@@ -24,6 +26,7 @@ use treekeeper_core::model::{Bump, Mount, OnDrift, Overlay};
 
 use crate::zk::SessionOptions;
 
+pub use access::*;
 pub use agent::*;
 pub use auth::*;
 pub use serve::*;
@@ -71,6 +74,9 @@ pub struct Config {
     /// Recipients of notifications about deployments, blockers, drift and failures, each with a `command`, a `url`
     /// or `slack`.
     pub notify: Vec<NotifyKeys>,
+    /// The programs that decrypt the [[encrypted]] files of the repository, each a section [decrypt.NAME] with `run`
+    /// and the `paths` that may hold the plaintext.
+    pub decrypt: BTreeMap<String, DecryptKeys>,
     pub git: GitKeys,
     pub hosts: HostsKeys,
     pub roots: RootKeys,
@@ -80,6 +86,7 @@ pub struct Config {
     pub secrets: SecretKeys,
     pub limits: LimitKeys,
     pub auth: AuthKeys,
+    pub acl: AclKeys,
     pub serve: ServeKeys,
     pub agent: AgentKeys,
     pub commit_status: CommitStatusKeys,
@@ -124,6 +131,16 @@ impl Config {
             .oidc
             .iter()
             .flat_map(|keys| [&keys.client_secret, &keys.session_secret]);
-        others.into_iter().chain(notify).chain(oidc).flatten()
+        let principals = self.acl.principals.values().flat_map(PrincipalKey::all);
+        let principals = principals.filter_map(|identity| match identity {
+            IdentityKey::Stored(place) => Some(place),
+            IdentityKey::Written(_) => None,
+        });
+        others
+            .into_iter()
+            .chain(notify)
+            .chain(oidc)
+            .flatten()
+            .chain(principals)
     }
 }

@@ -1,0 +1,161 @@
+//! `[[encrypted]]`: which files are encrypted, where their plaintext may go, and what is said when it cannot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::{Declared, LayerLimits, Leaf, leaves};
+use crate::code::Code;
+use crate::model::protect::Glob;
+use crate::model::{DesiredTree, FilePattern, listed, printable};
+use crate::treefile::{Diagnostic, Label, SourceFile};
+
+/// An `[[encrypted]]` section; of those that match a file, the last one counts.
+#[derive(Clone, Debug)]
+pub struct EncryptedFiles {
+    pub files: Vec<FilePattern>,
+    /// The name of a `[decrypt.NAME]` section.
+    pub with: String,
+    /// What is dropped from the end of a file's name.
+    pub suffix: String,
+    /// The directory of the settings file, named as the files are.
+    pub beside: String,
+    pub declared: Label,
+}
+
+/// Where the plaintext of one `[decrypt.NAME]` section may go.
+#[derive(Clone, Debug)]
+pub struct Destination {
+    pub paths: Vec<Glob>,
+    pub allows_world_readable: bool,
+}
+
+impl EncryptedFiles {
+    /// Returns the section that makes a file encrypted. The sections of one layer apply to the files of all.
+    pub fn of<'r>(rules: &'r [EncryptedFiles], file: &str) -> Option<&'r EncryptedFiles> {
+        rules.iter().rfind(|rule| {
+            let below = file
+                .strip_prefix(&rule.beside)
+                .and_then(|rest| rest.strip_prefix('/'));
+            rule.files
+                .iter()
+                .any(|pattern| pattern.matches(below.unwrap_or(file)))
+        })
+    }
+
+    /// Returns a warning for each reason why files of a tree were not decrypted.
+    pub fn not_compared(rules: &[EncryptedFiles], desired: &DesiredTree) -> Vec<Diagnostic> {
+        let mut files: BTreeMap<(&str, &str), BTreeSet<_>> = BTreeMap::new();
+        for it in desired.encrypted.values() {
+            if let Some(why) = it.plaintext.fault() {
+                files
+                    .entry((&it.with, why))
+                    .or_default()
+                    .insert(printable(&it.file));
+            }
+        }
+        let warning = |((with, why), files): ((&str, &str), BTreeSet<_>)| {
+            let message = format!(
+                "{}: encrypted, not compared: {why}",
+                listed(&Vec::from_iter(files), 5)
+            );
+            let rule = rules.iter().rfind(|rule| rule.with == with)?;
+            Some(Diagnostic {
+                code: Code::NOT_COMPARED,
+                ..rule.fault(&message, "only the machine that syncs needs the key")
+            })
+        };
+        files.into_iter().filter_map(warning).collect()
+    }
+
+    /// Returns the section of a settings file in this directory.
+    pub fn below(self, directory: &str) -> EncryptedFiles {
+        EncryptedFiles {
+            beside: directory.to_owned(),
+            ..self
+        }
+    }
+
+    /// Returns a file's name without the suffix.
+    pub fn plain_name<'n>(&self, file: &'n str) -> &'n str {
+        file.strip_suffix(&self.suffix).unwrap_or(file)
+    }
+
+    /// Returns an error about one of its files.
+    pub(super) fn fault(&self, message: &str, help: &str) -> Diagnostic {
+        Diagnostic {
+            code: Code::ENCRYPTED_FILE,
+            message: printable(message).into_owned(),
+            primary: self.declared.clone(),
+            secondary: None,
+            help: Some(help.to_owned()),
+        }
+    }
+
+    /// Returns the error that the machine does not allow a plaintext there.
+    pub(super) fn not_allowed(&self, file: &str, place: &str) -> Diagnostic {
+        let message = format!(
+            "{file} would be decrypted into {place}, which `paths` in [decrypt.{}] does not allow",
+            self.with
+        );
+        self.fault(
+            &message,
+            "move the file, or add the znode to `paths` in the machine configuration",
+        )
+    }
+
+    /// Returns why nothing is decrypted on a machine without the section.
+    pub(super) fn unknown(&self) -> String {
+        format!(
+            "the machine configuration has no [decrypt.{}]",
+            printable(&self.with)
+        )
+    }
+
+    /// Returns the keys of a plaintext. No error names one: the file may be any secret that a committer has moved here.
+    pub(super) fn checked_leaves(
+        &self,
+        declared: &Declared,
+        plaintext: &[u8],
+        destination: &Destination,
+        limits: &LayerLimits,
+    ) -> Result<Vec<Leaf>, Box<Diagnostic>> {
+        let (file, at) = (&declared.mount.from, &declared.mount.at);
+        let source = Arc::new(SourceFile {
+            name: self.plain_name(file).to_owned(),
+            bytes: plaintext.to_vec(),
+        });
+        let found = leaves(&source, &declared.mount, limits).map_err(|found| {
+            let first = found
+                .first()
+                .map(|it| format!(" in line {} [{}]", it.place().0, it.code));
+            let message = format!(
+                "the plaintext of {file} has an error{}",
+                first.unwrap_or_default()
+            );
+            self.fault(
+                &message,
+                "decrypt the file to correct it; without its suffix, its name must end in its format",
+            )
+        })?;
+        // Any line is a key in this format, so a bare password would become the name of a znode.
+        if source.name.to_lowercase().ends_with(".properties")
+            && found.leaves.iter().any(|it| it.text.trim_matches('=').is_empty())
+        {
+            let message = format!("the plaintext of {file} has a key without a value");
+            return Err(Box::new(self.fault(
+                &message,
+                "keys become znode names, which are not secret: give each one a value",
+            )));
+        }
+        let is_allowed = |leaf: &Leaf| {
+            destination
+                .paths
+                .iter()
+                .any(|glob| glob.matches(&at.join(&leaf.path)))
+        };
+        match found.leaves.iter().all(is_allowed) {
+            true => Ok(found.leaves),
+            false => Err(Box::new(self.not_allowed(file, &format!("a znode below {at}")))),
+        }
+    }
+}

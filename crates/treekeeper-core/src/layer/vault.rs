@@ -1,0 +1,361 @@
+//! Puts the plaintext of encrypted files into a desired tree.
+//!
+//! The tree is evaluated with a placeholder for each plaintext, so no diagnostic can quote one. Placeholders are replaced
+//! last, and that shows which znodes hold decrypted data, however layers and overlays have moved them.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+
+use super::encrypted_files::{Destination, EncryptedFiles};
+use super::{Declared, LayerLimits, Leaves, MountedFile};
+use crate::model::{
+    DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, Text, Value, ZnodePath, decode,
+    encode, hex,
+};
+use crate::treefile::{Diagnostic, FileValues, SourceFile};
+
+/// What every placeholder begins with.
+const MARKER: &str = "treekeeper-encrypted:";
+/// The most errors of one commit.
+const DIAGNOSTICS_MAX: usize = 100;
+
+/// The programs of a machine.
+pub trait Decrypt {
+    /// Returns what a section allows, if the machine has it.
+    fn destination(&self, with: &str) -> Option<Destination>;
+
+    /// Returns the plaintext.
+    ///
+    /// # Errors
+    /// Why there is none, safe to print.
+    fn decrypt(&mut self, with: &str, ciphertext: &[u8]) -> Result<SharedBytes, String>;
+}
+
+/// The encrypted files of one commit, from their placeholders to their plaintext.
+pub struct Vault {
+    programs: Box<dyn Decrypt>,
+    /// Their directories are named as the files that are sealed next.
+    pub rules: Arc<[EncryptedFiles]>,
+    /// By placeholder.
+    secrets: HashMap<Vec<u8>, Secret>,
+    /// The `leaves` mounts that could not be decrypted.
+    closed: Vec<(ZnodePath, Encrypted)>,
+    wrong: Vec<Diagnostic>,
+}
+
+#[derive(Clone)]
+struct Secret {
+    file: String,
+    rule: EncryptedFiles,
+    data: SharedBytes,
+    /// Whether `data` is plaintext already: the text of a leaf.
+    is_plain: bool,
+}
+
+fn placeholder(parts: &[&[u8]]) -> Vec<u8> {
+    let digest = parts.iter().fold(Sha256::new(), |hasher, part| {
+        hasher.chain_update(Sha256::digest(part))
+    });
+    format!("{MARKER}{}", hex(&digest.finalize())).into_bytes()
+}
+
+/// A machine without programs.
+impl Decrypt for () {
+    fn destination(&self, _: &str) -> Option<Destination> {
+        None
+    }
+
+    fn decrypt(&mut self, _: &str, _: &[u8]) -> Result<SharedBytes, String> {
+        unreachable!("only a section that the machine has is run")
+    }
+}
+
+impl Default for Vault {
+    /// Returns a vault to which no file is encrypted.
+    fn default() -> Vault {
+        Vault::new((), &[])
+    }
+}
+
+impl Vault {
+    /// Returns a vault without files.
+    pub fn new(programs: impl Decrypt + 'static, rules: &[EncryptedFiles]) -> Vault {
+        Vault {
+            rules: rules.into(),
+            programs: Box::new(programs),
+            secrets: HashMap::new(),
+            closed: Vec::new(),
+            wrong: Vec::new(),
+        }
+    }
+
+    /// Keeps a secret, and returns its placeholder.
+    fn seal(&mut self, placeholder: Vec<u8>, secret: Secret) -> SharedBytes {
+        self.secrets.insert(placeholder.clone(), secret);
+        placeholder.into()
+    }
+
+    fn seal_file(&mut self, rule: &EncryptedFiles, file: &str, data: &mut SharedBytes) {
+        let secret = Secret {
+            file: file.to_owned(),
+            rule: rule.clone(),
+            data: data.clone(),
+            is_plain: false,
+        };
+        *data = self.seal(
+            placeholder(&[rule.with.as_bytes(), file.as_bytes(), data]),
+            secret,
+        );
+    }
+
+    /// Replaces the encrypted files among those that values name.
+    pub fn seal_values(&mut self, values: &mut FileValues) {
+        let rules = &Arc::clone(&self.rules);
+        let FileValues::Read(files) = values else { return };
+        for (file, data) in files {
+            if let (Some(rule), Ok(data)) = (EncryptedFiles::of(rules, file), data) {
+                self.seal_file(rule, file, data);
+            }
+        }
+    }
+
+    /// Replaces the encrypted files of a mount, and drops the suffix from their names.
+    ///
+    /// # Errors
+    /// Names that are empty or taken without the suffix.
+    pub fn seal_mount(
+        &mut self,
+        (declared, files): &mut (Declared, Vec<MountedFile>),
+        limits: &LayerLimits,
+    ) -> Result<(), Vec<Diagnostic>> {
+        let rules = &Arc::clone(&self.rules);
+        let mut names: Option<BTreeSet<String>> = None;
+        for place in (0..files.len()).filter(|_| !rules.is_empty()) {
+            let file = declared.mount.file_of(&files[place].path);
+            let Some(rule) = EncryptedFiles::of(rules, &file) else {
+                continue;
+            };
+            if declared.mount.layout == Layout::Leaves {
+                declared.decrypted = Some(self.seal_leaves(rule, declared, &files[place].data, limits));
+                continue;
+            }
+            let names = names.get_or_insert_with(|| files.iter().map(|it| it.path.clone()).collect());
+            let MountedFile { path, data } = &mut files[place];
+            let plain = rule.plain_name(path).to_owned();
+            let below = format!("{plain}/");
+            let is_directory = names
+                .range(below.clone()..)
+                .next()
+                .is_some_and(|it| it.starts_with(&below));
+            let is_nameless = ["", ".", ".."].contains(&plain.rsplit('/').next().unwrap_or_default());
+            if plain != *path && (is_nameless || is_directory || !names.insert(plain.clone())) {
+                let message =
+                    format!("without its suffix, {file} has no name, or that of another file or directory");
+                return Err(vec![rule.fault(&message, "rename or delete one of them")]);
+            }
+            *path = plain;
+            self.seal_file(rule, &file, data);
+        }
+        Ok(())
+    }
+
+    /// Returns the keys of an encrypted file, each with a placeholder; none if it cannot be read.
+    fn seal_leaves(
+        &mut self,
+        rule: &EncryptedFiles,
+        declared: &Declared,
+        data: &[u8],
+        limits: &LayerLimits,
+    ) -> Leaves {
+        let (file, at) = (&declared.mount.from, &declared.mount.at);
+        let sealed = placeholder(&[rule.with.as_bytes(), file.as_bytes(), data]);
+        let plaintext = match self.programs.destination(&rule.with) {
+            Some(destination) => self
+                .programs
+                .decrypt(&rule.with, data)
+                .map(|it| (destination, it)),
+            None => Err(rule.unknown()),
+        };
+        let mut found = Vec::new();
+        match plaintext.map(|(destination, it)| rule.checked_leaves(declared, &it, &destination, limits)) {
+            Ok(Ok(leaves)) => found = leaves,
+            Ok(Err(wrong)) => self.wrong.push(*wrong),
+            Err(why) => {
+                let encrypted = Encrypted {
+                    file: file.clone(),
+                    with: rule.with.clone(),
+                    sealed: sealed.clone().into(),
+                    plaintext: Plaintext::MissingBelow(why),
+                };
+                self.closed.push((at.clone(), encrypted));
+            }
+        }
+        for leaf in &mut found {
+            let secret = Secret {
+                file: file.clone(),
+                rule: rule.clone(),
+                data: leaf.text.as_bytes().into(),
+                is_plain: true,
+            };
+            let text = self.seal(placeholder(&[&sealed, leaf.path.as_bytes()]), secret);
+            (leaf.text, leaf.at) = (String::from_utf8_lossy(&text).into_owned(), 0..0);
+        }
+        Leaves {
+            source: Arc::new(SourceFile {
+                name: file.clone(),
+                bytes: Vec::new(),
+            }),
+            leaves: found,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Returns the tree with the plaintext in place of each placeholder, as far as it can be decrypted.
+    ///
+    /// # Errors
+    /// Plaintext that the machine does not allow at its znode, or that cannot be its data.
+    pub fn open(
+        mut self,
+        mut desired: DesiredTree,
+        limits: &LayerLimits,
+    ) -> Result<DesiredTree, Vec<Diagnostic>> {
+        let marker = memchr::memmem::Finder::new(MARKER);
+        let all = (!self.secrets.is_empty())
+            .then(|| desired.tree.walk())
+            .into_iter()
+            .flatten();
+        let marked: Vec<_> = all
+            .filter(|id| marker.find(&desired.tree.content(*id).data).is_some())
+            .collect();
+        let mut encrypted = BTreeMap::new();
+        for id in marked {
+            let (path, sealed) = (desired.tree.path(id), desired.tree.content(id).data.clone());
+            match self.open_znode(&path, &sealed, limits) {
+                Ok(Some((data, origin))) => {
+                    desired.tree.content_mut(id).data = data;
+                    encrypted.insert(path, origin);
+                }
+                Ok(None) => {}
+                Err(wrong) => self.wrong.push(*wrong),
+            }
+        }
+        encrypted.extend(self.closed);
+        self.wrong.truncate(DIAGNOSTICS_MAX);
+        desired.encrypted = Arc::new(encrypted);
+        if self.wrong.is_empty() {
+            Ok(desired)
+        } else {
+            Err(self.wrong)
+        }
+    }
+
+    /// Returns the data of a znode and where they come from; `None` if it only looks as if it had a placeholder.
+    fn open_znode(
+        &mut self,
+        path: &ZnodePath,
+        sealed: &SharedBytes,
+        limits: &LayerLimits,
+    ) -> Result<Option<(SharedBytes, Encrypted)>, Box<Diagnostic>> {
+        let mut origin = None;
+        let (data, last) = if let Some(secret) = self.secrets.get(&sealed[..]).cloned() {
+            (self.reveal(&secret, path, sealed, &mut origin)?, Some(secret))
+        } else {
+            let (mut entries, mut last) = (decode(sealed).into_properties().into_entries(), None);
+            for (_, value) in &mut entries {
+                let Value::String(text) = value else { continue };
+                let Some(secret) = self.secrets.get(text.as_bytes()).cloned() else {
+                    continue;
+                };
+                let plain = self
+                    .reveal(&secret, path, sealed, &mut origin)?
+                    .unwrap_or_default();
+                *text = Text::from(std::str::from_utf8(&plain).map_err(|_| {
+                    let message = format!("the plaintext of {} is not UTF-8", secret.file);
+                    secret.rule.fault(
+                        &message,
+                        "binary data is allowed only in `string_value`, as the znode's only property",
+                    )
+                })?);
+                last = Some(secret);
+            }
+            (
+                encode(&Properties::from_entries(entries))
+                    .ok()
+                    .map(SharedBytes::from),
+                last,
+            )
+        };
+        let Some((origin, secret)) = origin.zip(last) else {
+            return Ok(None);
+        };
+        if origin.plaintext.fault().is_some() {
+            return Ok(Some((sealed.clone(), origin)));
+        }
+        let data = data
+            .filter(|data| data.len() <= limits.node_data_bytes)
+            .ok_or_else(|| {
+                let (file, allowed) = (&secret.file, limits.node_data_bytes);
+                let message =
+                    format!("with the plaintext of {file}, {path} exceeds the limit of {allowed} bytes");
+                secret.rule.fault(&message, "make the value smaller")
+            })?;
+        Ok(Some((data, origin)))
+    }
+
+    /// Returns one plaintext of a znode, if it is available; `origin` becomes the strictest of all.
+    fn reveal(
+        &mut self,
+        secret: &Secret,
+        path: &ZnodePath,
+        sealed: &SharedBytes,
+        origin: &mut Option<Encrypted>,
+    ) -> Result<Option<SharedBytes>, Box<Diagnostic>> {
+        let rule = &secret.rule;
+        let found = match self.programs.destination(&rule.with) {
+            None => Err(rule.unknown()),
+            Some(allowed) if !allowed.paths.iter().any(|glob| glob.matches(path)) => {
+                return Err(Box::new(rule.not_allowed(&secret.file, path.as_str())));
+            }
+            Some(allowed) if secret.is_plain => Ok((secret.data.clone(), allowed)),
+            Some(allowed) => self
+                .programs
+                .decrypt(&rule.with, &secret.data)
+                .map(|it| (it, allowed)),
+        };
+        let (data, plaintext) = match found {
+            Ok((
+                data,
+                Destination {
+                    allows_world_readable,
+                    ..
+                },
+            )) => (
+                Some(data),
+                Plaintext::Present {
+                    allows_world_readable,
+                },
+            ),
+            Err(why) => (None, Plaintext::Missing(why)),
+        };
+        let strictness = |it: &Plaintext| match it {
+            Plaintext::Present {
+                allows_world_readable,
+            } => u8::from(!allows_world_readable),
+            _ => 2,
+        };
+        if origin
+            .as_ref()
+            .is_none_or(|it| strictness(&it.plaintext) < strictness(&plaintext))
+        {
+            *origin = Some(Encrypted {
+                file: secret.file.clone(),
+                with: rule.with.clone(),
+                sealed: sealed.clone(),
+                plaintext,
+            });
+        }
+        Ok(data)
+    }
+}

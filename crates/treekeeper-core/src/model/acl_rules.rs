@@ -1,0 +1,65 @@
+//! ACLs as desired state: the repository's rules name principals, and the machine says what they stand for.
+//!
+//! Which znodes a rule reaches, and what follows for a plan, is `plan::acls`.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::acl::{Acl, Identity};
+use super::protect::Glob;
+
+/// The built-in principal for every client.
+pub const ANYONE: &str = "anyone";
+/// The built-in principal for treekeeper.
+pub const SELF: &str = "self";
+
+/// An `[[acl.rule]]`; of those that match a znode, the last one counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclRule {
+    pub paths: Vec<Glob>,
+    /// The permissions of each principal.
+    pub grant: BTreeMap<String, i32>,
+}
+
+/// What becomes of an existing ACL that differs from its rule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum AclMode {
+    /// It is reported.
+    #[default]
+    Report,
+    /// It is changed.
+    Enforce,
+}
+
+/// What the machine configuration says about ACLs.
+#[derive(Clone, Debug, Default)]
+pub struct AclPolicy {
+    pub mode: AclMode,
+    /// Where rules may reach znodes that the commit does not define, and give `anyone` more.
+    pub scope: Vec<Glob>,
+    pub principals: BTreeMap<String, Vec<Identity>>,
+    /// The ACL of a new znode without a rule; `None` for that of its parent.
+    pub default: Option<Acl>,
+}
+
+impl AclRule {
+    /// Returns the ACL that it stands for, with `own` as `self`.
+    ///
+    /// # Errors
+    /// The first principal that the machine does not know.
+    pub fn resolved(&self, policy: &AclPolicy, own: &[Identity]) -> Result<Acl, &str> {
+        let mut grants = Vec::new();
+        for (name, permissions) in &self.grant {
+            let identities = match name.as_str() {
+                ANYONE => vec![Identity::anyone()],
+                SELF => own.to_vec(),
+                other => policy.principals.get(other).ok_or(other)?.clone(),
+            };
+            grants.extend(identities.into_iter().map(|identity| (identity, *permissions)));
+        }
+        Ok(Acl::of_grants(grants))
+    }
+}

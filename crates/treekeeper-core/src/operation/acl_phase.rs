@@ -1,0 +1,66 @@
+//! Where the `setACL` calls of a plan stand among its transactions (docs/internals/protocol.md, "ACLs").
+//!
+//! A call cannot be part of a transaction, so nothing fences it. Calls are sent in groups instead, each only once a
+//! fenced transaction of its own is confirmed: at most one group can land after the lock is lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::Op;
+use crate::model::ZnodePath;
+use crate::model::acl::Acl;
+use crate::model::cluster::OWN_PATH;
+use crate::plan::Plan;
+use crate::plan::acls::SetAcl;
+
+/// The most calls of one group.
+pub const ACL_GROUP_MAX: usize = 256;
+/// The most ACLs that the marker shows to the server.
+const PROBES_MAX: usize = 32;
+const PROBE_PREFIX: &str = "acl-check-";
+
+/// The transactions between the marker and the end.
+pub(super) struct Steps {
+    /// The changes of each; none for one that only precedes a group.
+    pub changes: Vec<Range<usize>>,
+    /// The group that follows a step, by its place.
+    pub calls: BTreeMap<usize, Vec<SetAcl>>,
+}
+
+impl Steps {
+    /// Returns the batches of a plan between its two rounds of calls; the first step has the place `first`.
+    pub fn of(plan: &Plan, mut batches: Vec<Range<usize>>, first: usize) -> Steps {
+        let (mut changes, mut calls) = (Vec::new(), BTreeMap::new());
+        for round in plan.acls.calls() {
+            for group in round.chunks(ACL_GROUP_MAX) {
+                calls.insert(first + changes.len(), group.to_vec());
+                changes.push(0..0);
+            }
+            changes.append(&mut batches);
+        }
+        Steps { changes, calls }
+    }
+}
+
+/// Returns a znode for each ACL that the plan sets.
+pub(super) fn probes(plan: &Plan) -> impl Iterator<Item = (ZnodePath, Acl)> {
+    let acls: BTreeSet<&Acl> = plan.acls.changes.iter().map(|it| &*it.new).collect();
+    let probe = |(place, acl): (usize, &Acl)| {
+        (
+            ZnodePath::fixed(OWN_PATH).join(&format!("{PROBE_PREFIX}{place}")),
+            acl.clone(),
+        )
+    };
+    acls.into_iter().take(PROBES_MAX).enumerate().map(probe)
+}
+
+/// Returns writes that leave nothing behind, and make the marker fail if the server rejects an ACL: a call would fail
+/// only once the cluster is marked.
+pub(super) fn probe_ops(plan: &Plan) -> impl Iterator<Item = Op> {
+    probes(plan).flat_map(|(path, _)| [Op::Create(path.clone(), Vec::new()), Op::delete_any(path)])
+}
+
+/// Returns whether a znode is one of [`probes`].
+pub(super) fn is_probe(path: &ZnodePath) -> bool {
+    path.is_reserved() && path.name().starts_with(PROBE_PREFIX)
+}

@@ -1,0 +1,349 @@
+//! The ACLs of a sync or a restore: what is read for them before the plan is judged, and checked after it is applied.
+//!
+//! Without ACL rules, encrypted files and saved ACLs, nothing here makes a request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
+use std::sync::Arc;
+
+use super::{Goal, Operation, Request, Scope, Stage};
+use crate::gate::Blocker;
+use crate::model::acl::{Acl, Identity};
+use crate::model::acl_rules::{AclMode, SELF};
+use crate::model::cluster::StateReading;
+use crate::model::{DataVersion, LiveTree, ZnodePath, listed, printable};
+use crate::plan::acls::{AclFault, FoundAcl, Judging, Reaching, Selection, Target};
+use crate::plan::{Plan, Wire};
+
+/// Znodes that a warning names.
+const NAMED_MAX: usize = 5;
+
+/// What the ACL rules need to know besides the managed tree.
+#[derive(Clone, Debug)]
+pub struct Survey {
+    /// The identities of this session; `None` if it has some that the server cannot name.
+    pub session: Option<Vec<Identity>>,
+    /// The znodes that were asked for; those that may not be read are in it unread.
+    pub outside: LiveTree,
+}
+
+/// A plan that waits for ACLs, and what is known of them.
+#[derive(Debug, Default)]
+pub(super) struct AclLook {
+    waiting: Option<(Plan, Box<LiveTree>)>,
+    session: Vec<Identity>,
+    own: Vec<Identity>,
+    targets: Vec<Target>,
+    /// For each target; `None` while it is being read.
+    found: Vec<Option<FoundAcl>>,
+    /// What is read after the targets.
+    others: Vec<ZnodePath>,
+    faults: Vec<AclFault>,
+}
+
+impl Operation {
+    fn reaching(&self) -> Option<Reaching<'_>> {
+        Some(Reaching {
+            desired: self.files.desired.as_ref()?,
+            scope: &self.context.acl.scope,
+            hosts: self.cluster.hosts_path.path(),
+        })
+    }
+
+    /// Reads what the ACLs of a plan depend on, if anything, and then judges the plan.
+    pub(super) fn look_at_acls(&mut self, plan: Plan, live: Box<LiveTree>) -> Request {
+        self.acls = AclLook::default();
+        let (has_rules, has_encrypted) = self.files.desired.as_ref().map_or((false, false), |it| {
+            (!it.acl_rules.is_empty(), !it.encrypted.is_empty())
+        });
+        if has_rules && self.redaction.is_some() {
+            self.receipt
+                .warn_once("ACLs are not compared, because a snapshot has none".to_owned());
+        }
+        let is_needed = has_rules || has_encrypted || !self.restored_targets(&live).is_empty();
+        if !is_needed || self.redaction.is_some() {
+            return self.judge_plan(plan, &live);
+        }
+        let scope = self.reaching().map(|reaching| {
+            let within = self.options.within.as_ref();
+            let narrowed = |top: ZnodePath| match within {
+                Some(within) if within.is_within(&top) => Some(within.clone()),
+                _ => within.is_none_or(|within| top.is_within(within)).then_some(top),
+            };
+            let subtrees = reaching.outside().into_iter().filter_map(narrowed);
+            let strays: BTreeSet<_> = reaching.strays().map(|glob| glob.prefix()).collect();
+            Scope::new(subtrees.collect(), strays.into_iter().collect())
+        });
+        self.acls.waiting = Some((plan, live));
+        self.ask(Stage::Surveying, Request::Survey(scope.unwrap_or_default()))
+    }
+
+    /// Finds the znodes that rules reach, and asks for the ACLs that are not remembered.
+    pub(super) fn surveyed(&mut self, survey: Survey) -> Request {
+        let Some((plan, live)) = self.acls.waiting.take() else {
+            unreachable!("a survey is made for a plan")
+        };
+        self.identify(survey.session);
+        let mut targets = match self.goal {
+            Goal::Sync => self.ruled_targets(&live, &survey.outside),
+            Goal::Edit(_) => self.restored_targets(&live),
+        };
+        if let Some(within) = &self.options.within {
+            targets.retain(|target| target.path.is_within(within));
+        }
+        let others = Judging::also_needed(&plan, self.files.desired.as_deref(), &targets);
+        let memory = self.memory.as_ref().filter(|_| matches!(self.goal, Goal::Sync));
+        let known = |target: &Target| match target.live {
+            None => Some(FoundAcl::Absent),
+            Some(_) if others.contains(&target.path) => None,
+            Some(_) => Some(FoundAcl::Present(
+                memory?.acls.recall(target, self.state_version())?.clone(),
+            )),
+        };
+        let found: Vec<_> = targets.iter().map(known).collect();
+        let unknown = targets.iter().zip(&found).filter(|(_, found)| found.is_none());
+        let unknown = unknown
+            .map(|(target, _)| &target.path)
+            .filter(|path| !others.contains(path));
+        let paths = unknown.chain(&others).cloned().collect();
+        let look = &mut self.acls;
+        (look.targets, look.found, look.others) = (targets, found, others.into_iter().collect());
+        look.waiting = Some((plan, live));
+        self.ask(Stage::ReadingAcls, Request::ReadAcls(paths))
+    }
+
+    fn state_version(&self) -> Option<DataVersion> {
+        match self.cluster.state {
+            StateReading::Present(_, version) => Some(version),
+            _ => None,
+        }
+    }
+
+    /// Decides what `self` stands for.
+    fn identify(&mut self, session: Option<Vec<Identity>>) {
+        let configured = self.context.acl.principals.get(SELF);
+        let session = session.or_else(|| configured.cloned()).unwrap_or_default();
+        let is_authenticated = |it: &&Identity| !["ip", "world", "super"].contains(&it.scheme.as_str());
+        let own = configured.cloned();
+        let mut own = own.unwrap_or_else(|| session.iter().filter(is_authenticated).cloned().collect());
+        let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
+        let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
+        let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
+        match () {
+            () if dropped.is_empty() || !self.has_acl_rules() || self.options.policy.grants.adopt => {}
+            // Drift is the same whoever looks.
+            () if self.options.is_comparison => {
+                own = recorded.iter().map(|it| Identity::of_label(it)).collect()
+            }
+            () => self.acls.faults.push(AclFault::DropsIdentities(dropped)),
+        }
+        (self.acls.session, self.acls.own) = (session, own);
+    }
+
+    fn has_acl_rules(&self) -> bool {
+        self.files
+            .desired
+            .as_ref()
+            .is_some_and(|it| !it.acl_rules.is_empty())
+    }
+
+    /// Returns the identities of `self` for the state, if this sync has applied rules.
+    pub(super) fn identities(&self) -> Option<Vec<String>> {
+        let labels: BTreeSet<String> = self.acls.own.iter().map(Identity::label).collect();
+        self.has_acl_rules().then(|| labels.into_iter().collect())
+    }
+
+    fn ruled_targets(&mut self, live: &LiveTree, outside: &LiveTree) -> Vec<Target> {
+        let Some(reaching) = self.reaching() else {
+            return Vec::new();
+        };
+        let orphans = self.possible_orphans();
+        let is_taken = |top: ZnodePath| {
+            let is_orphan = top.prefixes().any(|root| orphans.contains(root));
+            reaching.is_reserved(&top) || (outside.find(&top).is_some() && !is_orphan)
+        };
+        let strays = reaching.strays().filter(|glob| is_taken(glob.prefix()));
+        let mut faults: Vec<_> = strays
+            .map(|it| AclFault::OutOfScope(it.as_str().to_owned()))
+            .collect();
+        let rules = &reaching.desired.acl_rules;
+        let acls = rules
+            .iter()
+            .map(|rule| rule.resolved(&self.context.acl, &self.acls.own).map(Arc::new));
+        let (targets, warnings) = match acls.collect::<Result<Vec<_>, _>>() {
+            Ok(acls) => {
+                let (targets, idle) = reaching.targets(&acls, live, outside);
+                let idle = idle
+                    .into_iter()
+                    .filter(|_| self.options.within.is_none() && faults.is_empty());
+                let named = idle.map(|rule| printable(rules[rule].paths[0].as_str()));
+                let warnings = named.map(|glob| format!("the [[acl.rule]] for {glob} matches no znode"));
+                (targets, warnings.take(NAMED_MAX).collect())
+            }
+            Err(name) => {
+                let fault = AclFault::UnknownPrincipal(name.to_owned());
+                let warning = self
+                    .options
+                    .is_comparison
+                    .then(|| format!("ACLs are not compared: {fault}"));
+                faults.push(fault);
+                (Vec::new(), Vec::from_iter(warning))
+            }
+        };
+        self.acls.faults.append(&mut faults);
+        warnings.into_iter().for_each(|it| self.receipt.warn_once(it));
+        targets
+    }
+
+    /// Returns the existing znodes whose ACLs a restore puts back.
+    fn restored_targets(&self, live: &LiveTree) -> Vec<Target> {
+        let originals = self.restored().into_iter().flat_map(|it| &it.znodes);
+        let originals = originals.filter(|it| !it.replaced.is_data() && !it.acl.is_masked());
+        let targets = originals.filter_map(|original| {
+            let node = live.content(live.find(&original.path)?);
+            Some(Target {
+                path: original.path.clone(),
+                acl: Arc::new(original.acl.clone()),
+                live: Some((node.czxid, node.acl_version)),
+                is_in_scope: true,
+            })
+        });
+        let mut targets: Vec<Target> = targets.collect();
+        targets.sort_by(|one, other| one.path.cmp(&other.path));
+        targets
+    }
+
+    /// Takes the ACLs, adds what follows from them to the plan, and judges it.
+    pub(super) fn acls_read(&mut self, mut read: Vec<FoundAcl>) -> Request {
+        let Some((mut plan, live)) = self.acls.waiting.take() else {
+            unreachable!("ACLs are read for a plan")
+        };
+        let (targets, paths) = (
+            std::mem::take(&mut self.acls.targets),
+            std::mem::take(&mut self.acls.others),
+        );
+        let of_others = read.split_off(read.len() - paths.len());
+        let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
+        let found = self.complete(&targets, read, &others);
+        let hidden = targets
+            .iter()
+            .zip(&found)
+            .filter(|(_, it)| **it == FoundAcl::Hidden);
+        let hidden: Vec<_> = hidden.map(|(it, _)| printable(it.path.as_str())).collect();
+        if !hidden.is_empty() {
+            let named = listed(&hidden, NAMED_MAX);
+            self.receipt.warn_once(format!(
+                "the ACL of {named} cannot be read, so it is not compared"
+            ));
+        }
+        let judging = Judging {
+            plan: &plan,
+            desired: self.files.desired.as_deref(),
+            targets: &targets,
+            found: &found,
+            others: &others,
+            default: self.context.acl.default.as_ref(),
+            session: &self.acls.session,
+            own: &self.acls.own,
+            selection: match (&self.goal, self.context.acl.mode, &self.options.reverts) {
+                (Goal::Sync, AclMode::Report, _) => Selection::Nothing,
+                (_, _, Some(marks)) => Selection::Only(marks),
+                (_, _, None) => Selection::Except(&self.options.held),
+            },
+            secret: &plan.secret,
+        };
+        let (acls, mut faults) = judging.judge();
+        self.acls.faults.append(&mut faults);
+        let bytes = |acl: &Arc<Acl>| Wire::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
+        let wire = &mut self.context.batch_limits.wire;
+        wire.acl_bytes = acls.created.values().map(bytes).fold(wire.acl_bytes, usize::max);
+        plan.acls = acls;
+        self.judge_plan(plan, &live)
+    }
+
+    /// Returns the ACL of each target, and remembers those that were just read.
+    fn complete(
+        &mut self,
+        targets: &[Target],
+        read: Vec<FoundAcl>,
+        others: &BTreeMap<ZnodePath, FoundAcl>,
+    ) -> Vec<FoundAcl> {
+        let (mut read, state) = (read.into_iter(), self.state_version());
+        let known = std::mem::take(&mut self.acls.found);
+        let mut memory = self.memory.as_mut().map(|memory| &mut memory.acls);
+        let found = targets.iter().zip(known).map(|(target, known)| {
+            known.unwrap_or_else(|| {
+                let found = others.get(&target.path).cloned().or_else(|| read.next());
+                if let (Some(memory), Some(FoundAcl::Present(acl))) = (&mut memory, &found) {
+                    memory.keep(target.path.clone(), acl.clone(), state);
+                }
+                found.unwrap_or(FoundAcl::Absent)
+            })
+        });
+        let found = found.collect();
+        if let Some(memory) = memory.filter(|_| self.options.within.is_none()) {
+            memory.tidy(targets);
+        }
+        found
+    }
+
+    /// Returns why the ACLs are refused: the first fault of each kind, with the number of the others.
+    pub(super) fn acl_blockers(&mut self) -> Vec<Blocker> {
+        let mut kinds: Vec<(AclFault, usize)> = Vec::new();
+        for fault in std::mem::take(&mut self.acls.faults) {
+            match kinds
+                .iter_mut()
+                .find(|(it, _)| discriminant(it) == discriminant(&fault))
+            {
+                Some((_, more)) => *more += 1,
+                None => kinds.push((fault, 0)),
+            }
+        }
+        kinds
+            .into_iter()
+            .map(|(fault, more)| Blocker::Acl { fault, more })
+            .collect()
+    }
+
+    /// Reads back the ACLs that were changed, and one new znode of each ACL: some servers drop entries.
+    pub(super) fn verify_acls(&mut self) -> Request {
+        let plan = self.plan.clone().unwrap_or_default();
+        match written(&plan).into_keys().cloned().collect::<Vec<_>>() {
+            paths if paths.is_empty() => self.finish(),
+            paths => self.ask(Stage::VerifyingAcls, Request::ReadAcls(paths)),
+        }
+    }
+
+    /// Warns of ACLs that are not as they were written.
+    pub(super) fn acls_verified(&mut self, read: &[FoundAcl]) -> Request {
+        let plan = self.plan.clone().unwrap_or_default();
+        let is_kept =
+            |acl: &Acl, found: &FoundAcl| matches!(found, FoundAcl::Present(it) if it.acl.is_same_as(acl));
+        let differing = written(&plan)
+            .into_iter()
+            .zip(read)
+            .filter(|((_, acl), found)| !is_kept(acl, found));
+        let differing: Vec<_> = differing.map(|((path, _), _)| printable(path.as_str())).collect();
+        if !differing.is_empty() {
+            self.receipt.warnings.push(format!(
+                "the ACL of {} differs from the one that was written: the server or another client has changed it",
+                listed(&differing, NAMED_MAX)
+            ));
+        }
+        self.finish()
+    }
+}
+
+/// Returns the ACLs to read back.
+fn written(plan: &Plan) -> BTreeMap<&ZnodePath, &Acl> {
+    let samples: BTreeMap<&Acl, &ZnodePath> = plan
+        .acls
+        .created
+        .iter()
+        .map(|(path, acl)| (&**acl, path))
+        .collect();
+    let changed = plan.acls.changes.iter().map(|it| (&it.path, &*it.new));
+    changed
+        .chain(samples.into_iter().map(|(acl, path)| (path, acl)))
+        .collect()
+}

@@ -1,0 +1,81 @@
+//! What encrypted files mean for an operation: which znodes are secret, and what happens without the key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Failure, Mode, Operation};
+use crate::code::Code;
+use crate::model::remedy::Fix;
+use crate::model::{DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, printable};
+use crate::plan::TreeDigest;
+
+/// The reasons for missing plaintext that a plan spells out.
+const REASONS_MAX: usize = 5;
+
+impl Operation {
+    /// Returns the znodes that hold decrypted data now, or will after this operation, or ever did.
+    pub(super) fn secret_paths(&self) -> SecretPaths {
+        let mut paths = self.cluster.state.decrypted();
+        let trees = self.files.desired.iter().chain(self.earlier.all_read());
+        paths.add(trees.flat_map(|tree| &*tree.encrypted));
+        paths
+    }
+
+    /// Returns the globs of the znodes whose desired data are unknown, or whose live data are: a snapshot has none.
+    pub(super) fn uncompared(&self, tree: &DesiredTree) -> Vec<String> {
+        let all = tree.encrypted.iter();
+        let unknown = all.filter(|(_, it)| self.redaction.is_some() || it.plaintext.fault().is_some());
+        unknown.map(|(path, it)| it.glob(path)).collect()
+    }
+
+    /// Returns a tree in which those znodes are only created, and never changed or deleted.
+    pub(super) fn without_uncompared(&self, mut tree: DesiredTree) -> DesiredTree {
+        let rule =
+            |glob: &String| OwnershipRule::parse(glob, Share::CreateOnly, RuleSource::Configuration).ok();
+        let rules: Vec<_> = self.uncompared(&tree).iter().filter_map(rule).collect();
+        if !rules.is_empty() {
+            tree.ownership = tree.ownership.with(&Ownership::new(rules));
+        }
+        tree
+    }
+
+    /// Returns why a sync fails without the plaintext of a file; a plan only warns.
+    pub(super) fn lacks_plaintext(&mut self) -> Option<Failure> {
+        let desired = self.files.desired.clone()?;
+        let faults = desired.encrypted.values().rev();
+        let faults: BTreeMap<&str, &str> = faults
+            .filter_map(|it| Some((it.plaintext.fault()?, &*it.file)))
+            .collect();
+        let mut messages = faults
+            .iter()
+            .map(|(why, file)| format!("{} cannot be decrypted: {why}", printable(file)));
+        if self.options.mode != Mode::Plan {
+            return Some(
+                Failure::new(messages.next()?)
+                    .with_code(Code::NOT_DECRYPTED)
+                    .with_remedy(Fix::Decryption),
+            );
+        }
+        for message in messages.take(REASONS_MAX) {
+            self.receipt.warn_once(format!(
+                "encrypted, not compared: {message} [{}]",
+                Code::NOT_COMPARED
+            ));
+        }
+        None
+    }
+}
+
+/// Returns whether two commits differ in nothing but how their files are encrypted.
+pub(super) fn is_reencrypted(old: &DesiredTree, new: &DesiredTree) -> bool {
+    // These digests cover plaintext, and are never stored.
+    let digest = |tree: &DesiredTree| {
+        TreeDigest::of(&DesiredTree {
+            encrypted: Arc::default(),
+            ..tree.clone()
+        })
+    };
+    old.encrypted.keys().eq(new.encrypted.keys())
+        && old.encrypted != new.encrypted
+        && digest(old).force() == digest(new).force()
+}

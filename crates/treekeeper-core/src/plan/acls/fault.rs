@@ -1,0 +1,59 @@
+//! Why the ACLs of a plan, or the place of its decrypted data, are refused.
+
+use crate::code::Code;
+use crate::model::acl::letters;
+use crate::model::remedy::Lift;
+use crate::model::{ZnodePath, printable, quoted};
+
+/// A reason to refuse; `Display` is safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AclFault {
+    #[error(
+        "an [[acl.rule]] names the principal {}, which [acl.principals] does not define",
+        quoted(_0)
+    )]
+    UnknownPrincipal(String),
+    #[error(
+        "an [[acl.rule]] names {}, which the commit does not define and `scope` in [acl] does not include",
+        printable(_0)
+    )]
+    OutOfScope(String),
+    /// With the permissions that are new.
+    #[error("an [[acl.rule]] would give anyone the permissions `{}` on {}, which is outside `scope` in [acl]", letters(*_1), printable(_0.as_str()))]
+    Widens(ZnodePath, i32),
+    /// With the permissions that are lacking.
+    #[error("the ACL would lock treekeeper out of {}: it would lack the permissions `{}`", printable(_0.as_str()), letters(*_1))]
+    LocksOut(ZnodePath, i32),
+    #[error("the ACL of {} cannot be changed: treekeeper lacks the permission `a` there", printable(_0.as_str()))]
+    NotAdmin(ZnodePath),
+    #[error("the sync would remove {} from `self`, which earlier syncs have granted access", printable(&_0.join(", ")))]
+    DropsIdentities(Vec<String>),
+    /// With the name of the `[decrypt.NAME]` section, if it is known.
+    #[error("anyone could read the decrypted data in {}", printable(_0.as_str()))]
+    Exposes(ZnodePath, Option<String>),
+}
+
+impl AclFault {
+    /// Returns what `explain` knows it by.
+    pub fn code(&self) -> Code {
+        match self {
+            AclFault::UnknownPrincipal(_) | AclFault::OutOfScope(_) | AclFault::Widens(..) => Code::ACL_RULE,
+            AclFault::LocksOut(..) | AclFault::NotAdmin(_) | AclFault::DropsIdentities(_) => {
+                Code::ACL_LOCKOUT
+            }
+            AclFault::Exposes(..) => Code::WORLD_READABLE,
+        }
+    }
+
+    /// Returns what lifts it.
+    pub fn lift(&self) -> Lift {
+        match self {
+            AclFault::UnknownPrincipal(_) => Lift::Principal,
+            AclFault::OutOfScope(_) | AclFault::Widens(..) => Lift::AclScope,
+            AclFault::LocksOut(..) => Lift::Lockout,
+            AclFault::NotAdmin(_) => Lift::Admin,
+            AclFault::DropsIdentities(_) => Lift::Identities,
+            AclFault::Exposes(_, with) => Lift::WorldReadable(with.clone()),
+        }
+    }
+}

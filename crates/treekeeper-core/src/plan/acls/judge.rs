@@ -1,0 +1,223 @@
+//! Compares desired ACLs with live ones, and finds what must be refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
+use crate::model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
+use crate::model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
+use crate::plan::{Change, Mark, Plan};
+
+/// Which differences a plan applies, besides those of the znodes whose data it changes.
+#[derive(Clone, Copy)]
+pub enum Selection<'a> {
+    /// None, not even those.
+    Nothing,
+    /// All outside of these subtrees.
+    Except(&'a [ZnodePath]),
+    Only(&'a BTreeSet<Mark>),
+}
+
+/// What the ACLs of a plan are judged by.
+pub struct Judging<'a> {
+    pub plan: &'a Plan,
+    /// `None` for a restore.
+    pub desired: Option<&'a DesiredTree>,
+    /// Sorted by path.
+    pub targets: &'a [Target],
+    /// The ACL of each target, in the same order.
+    pub found: &'a [FoundAcl],
+    /// The ACLs of [`Judging::also_needed`].
+    pub others: &'a BTreeMap<ZnodePath, FoundAcl>,
+    /// `auth.acl`; `None` for the parent's.
+    pub default: Option<&'a Acl>,
+    /// The identities of this session.
+    pub session: &'a [Identity],
+    /// What `self` stands for.
+    pub own: &'a [Identity],
+    pub selection: Selection<'a>,
+    pub secret: &'a SecretPaths,
+}
+
+impl Judging<'_> {
+    /// Returns the znodes whose ACLs are never taken from memory: those that hold decrypted data, get new data, or
+    /// get new children.
+    pub fn also_needed(
+        plan: &Plan,
+        desired: Option<&DesiredTree>,
+        targets: &[Target],
+    ) -> BTreeSet<ZnodePath> {
+        let (creates, sets, _) = plan.parts();
+        let is_target = |path: &&ZnodePath| targets.binary_search_by(|it| it.path.cmp(path)).is_ok();
+        let written = sets.iter().map(Change::path).filter(is_target);
+        let encrypted = desired.into_iter().flat_map(|it| it.encrypted.keys());
+        let parents = plan.parents.iter().map(|(path, _)| path);
+        let root = (!creates.is_empty()).then(ZnodePath::root);
+        written
+            .chain(encrypted)
+            .chain(parents)
+            .cloned()
+            .chain(root)
+            .collect()
+    }
+
+    /// Returns what the plan does about ACLs, and why it is refused.
+    pub fn judge(&self) -> (AclPlan, Vec<AclFault>) {
+        let (mut acls, mut faults) = (AclPlan::default(), Vec::new());
+        let (creates, sets, deletes) = self.plan.parts();
+        let paths =
+            |changes: &'_ [Change]| changes.iter().map(Change::path).cloned().collect::<BTreeSet<_>>();
+        let (written, deleted) = (paths(sets), paths(deletes));
+        let parents = creates.iter().chain(deletes).filter_map(|it| it.path().parent());
+        let parents: BTreeSet<ZnodePath> = parents.collect();
+        let mut usual = BTreeMap::new();
+        for (target, found) in self.targets.iter().zip(self.found) {
+            let FoundAcl::Present(old) = found else { continue };
+            if old.acl.is_same_as(&target.acl) || deleted.contains(&target.path) {
+                continue;
+            }
+            let is_written = written.contains(&target.path);
+            let mut change = AclChange {
+                path: target.path.clone(),
+                old: old.clone(),
+                new: Arc::clone(&target.acl),
+                interim: None,
+            };
+            if !self.selects(&change, is_written) {
+                acls.reported.push(change);
+                continue;
+            }
+            faults.extend(self.refusal(target, &old.acl, &parents));
+            faults.extend(self.refusal_of_change(&change, is_written));
+            change.interim = is_written.then(|| self.interim(old, &target.acl));
+            acls.changes.push(change);
+        }
+        for path in creates
+            .iter()
+            .map(Change::path)
+            .filter(|_| self.desired.is_some())
+        {
+            let without_rules = self.without_rules(path, &mut usual);
+            let acl = match self.target(path) {
+                Some(target) => {
+                    faults.extend(self.refusal(target, &without_rules, &parents));
+                    Some(Arc::clone(&target.acl))
+                }
+                None => self.inherited(path, &acls),
+            };
+            // What was judged is what is written, even if the parent's ACL changes meanwhile.
+            let is_pinned = self.default.is_none() && self.secret.has(path) && !without_rules.0.is_empty();
+            let acl = acl.or(is_pinned.then(|| Arc::clone(&without_rules)));
+            faults.extend(self.exposure(path, acl.as_ref().unwrap_or(&without_rules)));
+            acls.created.extend(acl.map(|acl| (path.clone(), acl)));
+        }
+        faults.extend(self.exposures(&acls));
+        (acls, faults)
+    }
+
+    fn target(&self, path: &ZnodePath) -> Option<&Target> {
+        let place = self.targets.binary_search_by(|it| it.path.cmp(path));
+        place.ok().map(|place| &self.targets[place])
+    }
+
+    fn selects(&self, change: &AclChange, is_written: bool) -> bool {
+        match self.selection {
+            Selection::Nothing => false,
+            _ if is_written => true,
+            Selection::Except(held) => !held.iter().any(|held| change.path.is_within(held)),
+            Selection::Only(marks) => marks.contains(&change.mark()),
+        }
+    }
+
+    /// Returns why a znode may not get its rule's ACL in place of `before`.
+    fn refusal(&self, target: &Target, before: &Acl, parents: &BTreeSet<ZnodePath>) -> Option<AclFault> {
+        let path = &target.path;
+        let defined = self
+            .desired
+            .and_then(|it| Some(it.tree.children(it.tree.find(path)?)));
+        let needed = match defined {
+            _ if parents.contains(path) || path.is_reserved() => ALL,
+            Some(children) if !children.is_empty() => READ | WRITE | CREATE | DELETE | ADMIN,
+            Some(_) => READ | WRITE | ADMIN,
+            None => READ | ADMIN,
+        };
+        let lacking = needed & !target.acl.granted_to(self.session);
+        let added = target.acl.of_anyone() & !before.of_anyone();
+        match () {
+            () if lacking != 0 => Some(AclFault::LocksOut(path.clone(), lacking)),
+            () if added != 0 && !target.is_in_scope => Some(AclFault::Widens(path.clone(), added)),
+            () => None,
+        }
+    }
+
+    fn refusal_of_change(&self, change: &AclChange, is_written: bool) -> Option<AclFault> {
+        let (path, old) = (&change.path, &change.old.acl);
+        if old.granted_to(self.session) & ADMIN == 0 {
+            return Some(AclFault::NotAdmin(path.clone()));
+        }
+        // Decrypted data outlive their file in an orphan, and a restore knows no commit.
+        let is_replaced = is_written || self.desired.is_some_and(|it| it.root_of(path).is_some());
+        let opens = change.new.of_anyone() & !old.of_anyone() & READ != 0;
+        (opens && !is_replaced && self.secret.has(path)).then(|| AclFault::Exposes(path.clone(), None))
+    }
+
+    /// Returns the ACL under which nobody but us reads data that only one of the two would show them.
+    fn interim(&self, old: &LiveAcl, new: &Acl) -> Arc<Acl> {
+        let ours = new.grants().map(|(identity, _)| identity).filter(|identity| {
+            let alone = Acl::of_grants([(identity.clone(), ALL)]);
+            let is_us = self.own.contains(identity) || alone.granted_to(self.session) == ALL;
+            is_us && alone.of_anyone() == 0
+        });
+        let ours = ours
+            .chain(self.own.iter().cloned())
+            .map(|identity| (identity, ALL));
+        Arc::new(Acl::of_grants(old.acl.shared_with(new).grants().chain(ours)))
+    }
+
+    /// Returns the ACL that `auth.acl` gives a new znode; `known` has those of the new znodes before it.
+    fn without_rules(&self, path: &ZnodePath, known: &mut BTreeMap<ZnodePath, Arc<Acl>>) -> Arc<Acl> {
+        let parent = path.parent().unwrap_or_else(ZnodePath::root);
+        let acl = match (known.get(&parent), self.default, self.others.get(&parent)) {
+            (Some(acl), ..) | (None, None, Some(FoundAcl::Present(LiveAcl { acl, .. }))) => Arc::clone(acl),
+            (None, Some(default), _) => Arc::new(default.clone()),
+            (None, None, _) => Arc::default(),
+        };
+        known.insert(path.clone(), Arc::clone(&acl));
+        acl
+    }
+
+    /// Returns the ACL that a new znode without a rule inherits from a parent to which this plan gives one.
+    fn inherited(&self, path: &ZnodePath, acls: &AclPlan) -> Option<Arc<Acl>> {
+        let parent = path.parent().filter(|_| self.default.is_none())?;
+        let changed = || acls.change_at(&parent).map(|change| &change.new);
+        acls.created.get(&parent).or_else(changed).cloned()
+    }
+
+    /// Returns the refusal of decrypted data under this ACL.
+    fn exposure(&self, path: &ZnodePath, acl: &Acl) -> Option<AclFault> {
+        let encrypted = self.desired?.encrypted.get(path)?;
+        let is_private = Plaintext::Present {
+            allows_world_readable: false,
+        };
+        let is_exposed = encrypted.plaintext == is_private && acl.of_anyone() & READ != 0;
+        is_exposed.then(|| AclFault::Exposes(path.clone(), Some(encrypted.with.clone())))
+    }
+
+    /// Returns the same for existing znodes, by their rules and by the ACLs that they keep.
+    fn exposures(&self, acls: &AclPlan) -> Vec<AclFault> {
+        let exposure = |path: &ZnodePath| {
+            let FoundAcl::Present(live) = self.others.get(path)? else {
+                return None;
+            };
+            let kept = acls.change_at(path).is_none().then_some(&live.acl);
+            let mut all = self
+                .target(path)
+                .map(|target| &target.acl)
+                .into_iter()
+                .chain(kept);
+            all.find_map(|acl| self.exposure(path, acl))
+        };
+        let encrypted = self.desired.into_iter().flat_map(|it| it.encrypted.keys());
+        encrypted.filter_map(exposure).collect()
+    }
+}

@@ -1,0 +1,104 @@
+//! The ACLs of a plan: which znodes the rules reach, what differs there, and why that may be refused.
+//!
+//! docs/internals/protocol.md, "ACLs", has the order of the calls and why it is safe.
+
+mod fault;
+mod judge;
+mod memory;
+mod reach;
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+pub use fault::AclFault;
+pub use judge::{Judging, Selection};
+pub use memory::AclMemory;
+pub use reach::{Reaching, Target};
+
+use super::Mark;
+use crate::model::acl::Acl;
+use crate::model::{ZnodePath, Zxid};
+
+/// What a plan does about ACLs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AclPlan {
+    /// The ACLs of new znodes, where they are not left to `auth.acl`.
+    pub created: BTreeMap<ZnodePath, Arc<Acl>>,
+    /// The existing ACLs that it changes, by path.
+    pub changes: Vec<AclChange>,
+    /// Those that differ from their rules and stay, by path.
+    pub reported: Vec<AclChange>,
+}
+
+/// An ACL that differs from the desired one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclChange {
+    pub path: ZnodePath,
+    pub old: LiveAcl,
+    pub new: Arc<Acl>,
+    /// The ACL that the znode has while its data are changed.
+    pub interim: Option<Arc<Acl>>,
+}
+
+/// An ACL as it was read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LiveAcl {
+    pub acl: Arc<Acl>,
+    /// The ACL version; a znode that is created again starts at 0.
+    pub version: i32,
+    pub czxid: Zxid,
+}
+
+/// The answer to reading one ACL.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FoundAcl {
+    Present(LiveAcl),
+    /// We have neither READ nor ADMIN.
+    Hidden,
+    Absent,
+}
+
+/// One `setACL`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetAcl {
+    pub path: ZnodePath,
+    pub acl: Arc<Acl>,
+    /// The ACL version that the znode must have.
+    pub version: i32,
+}
+
+impl AclPlan {
+    /// Returns how many ACLs differ, whether they are changed or not.
+    pub fn differing(&self) -> usize {
+        self.changes.len() + self.reported.len()
+    }
+
+    /// Returns the change of a znode's ACL, if it is changed.
+    pub fn change_at(&self, path: &ZnodePath) -> Option<&AclChange> {
+        let place = self.changes.binary_search_by(|change| change.path.cmp(path));
+        place.ok().map(|place| &self.changes[place])
+    }
+
+    /// Returns the calls that come before any data are written, and those that come after all.
+    pub fn calls(&self) -> [Vec<SetAcl>; 2] {
+        let call = |change: &AclChange, acl: &Arc<Acl>, earlier: i32| SetAcl {
+            path: change.path.clone(),
+            acl: Arc::clone(acl),
+            version: change.old.version.wrapping_add(earlier),
+        };
+        let before = self.changes.iter();
+        let before = before.map(|it| call(it, it.interim.as_ref().unwrap_or(&it.new), 0));
+        let after = self.changes.iter().filter(|it| it.interim.is_some());
+        [before.collect(), after.map(|it| call(it, &it.new, 1)).collect()]
+    }
+}
+
+impl AclChange {
+    /// Returns what the change would revert.
+    pub fn mark(&self) -> Mark {
+        let mut hasher = DefaultHasher::new();
+        self.old.acl.labels().hash(&mut hasher);
+        (self.path.clone(), hasher.finish())
+    }
+}

@@ -1,0 +1,140 @@
+//! Which znodes the ACL rules reach: those that the commit defines, and the live ones in the machine's scope.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::model::acl::Acl;
+use crate::model::backup::is_backup;
+use crate::model::protect::Glob;
+use crate::model::{DesiredTree, LiveTree, NodeId, Tree, ZnodePath, Zxid};
+
+/// A znode and the ACL that it should have.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub path: ZnodePath,
+    pub acl: Arc<Acl>,
+    /// The transaction that created it and its ACL version; `None` if it does not exist.
+    pub live: Option<(Zxid, i32)>,
+    /// Whether `anyone` may be given more here.
+    pub is_in_scope: bool,
+}
+
+/// The rules of a commit under a machine's scope.
+#[derive(Clone, Copy)]
+pub struct Reaching<'a> {
+    pub desired: &'a DesiredTree,
+    pub scope: &'a [Glob],
+    /// The hosts' node, which is reserved.
+    pub hosts: &'a ZnodePath,
+}
+
+impl Reaching<'_> {
+    fn globs(&self) -> impl Iterator<Item = &Glob> {
+        self.desired.acl_rules.iter().flat_map(|rule| &rule.paths)
+    }
+
+    /// Returns the topmost znodes that both a glob and the scope may match.
+    fn overlaps(&self, glob: &Glob) -> Vec<ZnodePath> {
+        let own = glob.prefix();
+        let deeper = |scope: ZnodePath| match () {
+            () if self.is_reserved(&own) && scope.is_root() => None,
+            () if own.is_within(&scope) => Some(own.clone()),
+            () => scope.is_within(&own).then_some(scope),
+        };
+        self.scope.iter().map(Glob::prefix).filter_map(deeper).collect()
+    }
+
+    /// Returns the subtrees outside the managed roots in which rules may reach znodes; `/` stands for all that are not
+    /// reserved.
+    pub fn outside(&self) -> BTreeSet<ZnodePath> {
+        let all = self.globs().flat_map(|glob| self.overlaps(glob));
+        all.filter(|path| self.desired.root_of(path).is_none()).collect()
+    }
+
+    /// Returns the globs that can only match znodes which are neither the commit's nor in the scope.
+    pub fn strays(&self) -> impl Iterator<Item = &Glob> {
+        self.globs().filter(|glob| {
+            let top = glob.prefix();
+            let is_ours = self.desired.tree.find(&top).is_some() || self.desired.root_of(&top).is_some();
+            !is_ours && self.overlaps(glob).is_empty()
+        })
+    }
+
+    /// Returns whether a znode belongs to treekeeper, its agents or ZooKeeper.
+    pub fn is_reserved(&self, path: &ZnodePath) -> bool {
+        path.is_reserved() || path.is_within(self.hosts)
+    }
+
+    /// A wildcard never puts reserved znodes in the scope. Their entries come and go with every sync, and the ACL of a
+    /// backup is its content, so only the two top levels count.
+    fn is_in_scope(&self, path: &ZnodePath) -> bool {
+        let mut globs = self.scope.iter().filter(|glob| glob.matches(path));
+        if !self.is_reserved(path) {
+            return !is_backup(path) && globs.next().is_some();
+        }
+        let is_lasting = path.names().count() <= 2 && path.names().next() != Some("zookeeper");
+        is_lasting && globs.any(|glob| !glob.prefix().is_root())
+    }
+
+    /// Returns the znodes that rules reach, by path, and the places of the rules that match none.
+    ///
+    /// `acls` has the ACL of each rule, `live` the managed roots, and `outside` what [`Reaching::outside`] names.
+    pub fn targets(
+        &self,
+        acls: &[Arc<Acl>],
+        live: &LiveTree,
+        outside: &LiveTree,
+    ) -> (Vec<Target>, Vec<usize>) {
+        let mut idle: BTreeSet<usize> = (0..acls.len()).collect();
+        let mut targets = Vec::new();
+        let ownership = &self.desired.ownership;
+        let mut add = |path: ZnodePath, rule: usize, live: Option<(Zxid, i32)>, is_in_scope: bool| {
+            if !ownership.ignores(&path) {
+                let acl = Arc::clone(&acls[rule]);
+                targets.push(Target {
+                    path,
+                    acl,
+                    live,
+                    is_in_scope,
+                });
+            }
+        };
+        for (id, rule) in self.matches(&self.desired.tree, &mut idle) {
+            let path = self.desired.tree.path(id);
+            let is_in_scope = self.is_in_scope(&path);
+            match live.find(&path).map(|id| live.content(id)) {
+                None => add(path, rule, None, is_in_scope),
+                Some(node) if node.ephemeral_owner.is_some() => {}
+                // An ancestor that only leads to a mount is not managed once it exists.
+                Some(_) if !is_in_scope && self.desired.root_of(&path).is_none() => {}
+                Some(node) => add(path, rule, Some((node.czxid, node.acl_version)), is_in_scope),
+            }
+        }
+        let trees = [(live, true), (outside, false)];
+        for (tree, is_managed) in trees.into_iter().filter(|_| !self.scope.is_empty()) {
+            for (id, rule) in self.matches(tree, &mut idle) {
+                let (path, node) = (tree.path(id), tree.content(id));
+                let is_other = self.desired.tree.find(&path).is_none()
+                    && self.desired.root_of(&path).is_some() == is_managed;
+                if is_other && node.ephemeral_owner.is_none() && self.is_in_scope(&path) {
+                    add(path, rule, Some((node.czxid, node.acl_version)), true);
+                }
+            }
+        }
+        targets.sort_by(|one, other| one.path.cmp(&other.path));
+        (targets, idle.into_iter().collect())
+    }
+
+    /// Returns the last rule that matches each node of a tree, and takes those that match any out of `idle`.
+    fn matches<T>(&self, tree: &Tree<T>, idle: &mut BTreeSet<usize>) -> BTreeMap<NodeId, usize> {
+        let mut matches = BTreeMap::new();
+        for (place, rule) in self.desired.acl_rules.iter().enumerate() {
+            let found = rule.paths.iter().flat_map(|glob| glob.find(tree));
+            for id in found.filter(|id| *id != tree.root()) {
+                matches.insert(id, place);
+                idle.remove(&place);
+            }
+        }
+        matches
+    }
+}

@@ -1,0 +1,36 @@
+//! Plans without decrypted data.
+//!
+//! An operation hands out only concealed plans, so no output, saved plan or hook can leak what it never got.
+
+use std::sync::Arc;
+
+use super::{Change, Plan};
+use crate::model::{SecretPaths, SharedBytes};
+
+impl Change {
+    /// Returns it without its old and new data, if they are secret.
+    pub(super) fn concealed(&self, secret: &SecretPaths) -> Change {
+        let mut change = self.clone();
+        match &mut change {
+            _ if !secret.has(self.path()) => {}
+            Change::Create { data, .. } => *data = SharedBytes::default(),
+            Change::Set { data, old, .. } => (*data, *old) = Default::default(),
+            Change::Delete { .. } => {}
+        }
+        change
+    }
+}
+
+impl Plan {
+    /// Returns it with empty data at the znodes in `secret`: a plan to show, never one to apply.
+    pub fn concealed(self: &Arc<Plan>) -> Arc<Plan> {
+        if self.secret.is_empty() {
+            return Arc::clone(self);
+        }
+        let mut plan = Plan::clone(self);
+        for change in plan.changes.iter_mut().chain(&mut plan.left) {
+            *change = change.concealed(&self.secret);
+        }
+        Arc::new(plan)
+    }
+}

@@ -1,0 +1,138 @@
+//! Live ACLs as `[[acl.rule]]` sections, with the principals that the machine must define for them.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::acl::{Acl, Identity, letters};
+use crate::model::acl_rules::{ANYONE, SELF};
+use crate::model::{ZnodePath, printable_json};
+use crate::plan::acls::FoundAcl;
+
+/// Rules under which the ACLs of a subtree stay as they are.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ExportedRules {
+    /// In the order of the repository file: the last one that matches a znode counts.
+    pub rules: Vec<ExportedRule>,
+    /// The identity of each principal, without the hash of a digest.
+    pub principals: BTreeMap<String, String>,
+    /// The znodes whose ACLs cannot be read, or that no glob can name alone.
+    pub left_out: Vec<String>,
+}
+
+/// One `[[acl.rule]]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ExportedRule {
+    pub paths: Vec<String>,
+    pub grant: BTreeMap<String, String>,
+}
+
+impl ExportedRules {
+    /// Returns the rules for these znodes, parents first; `session` has our own identities.
+    pub fn of(found: impl Iterator<Item = (ZnodePath, FoundAcl)>, session: &[Identity]) -> ExportedRules {
+        let mut exported = ExportedRules::default();
+        let mut acls = BTreeMap::new();
+        for (path, found) in found {
+            match found {
+                FoundAcl::Present(live) => drop(acls.insert(path, Acl::of_grants(live.acl.grants()))),
+                FoundAcl::Hidden => exported.left_out.push(path.as_str().to_owned()),
+                FoundAcl::Absent => {}
+            }
+        }
+        // A deeper rule must come later; those of one depth never overlap.
+        let mut rules: BTreeMap<(usize, &Acl), Vec<String>> = BTreeMap::new();
+        for (path, acl) in &acls {
+            match path.parent().and_then(|parent| acls.get(&parent)) {
+                Some(above) if above == acl => {}
+                _ if path.as_str().contains('*') => exported.left_out.push(path.as_str().to_owned()),
+                _ => rules
+                    .entry((path.names().count(), acl))
+                    .or_default()
+                    .push(format!("{}/**", path.as_str())),
+            }
+        }
+        let own: Vec<&Identity> = session
+            .iter()
+            .filter(|it| !["ip", "super"].contains(&&*it.scheme))
+            .collect();
+        let mut names = BTreeMap::from([(Identity::anyone(), ANYONE.to_owned())]);
+        if let [own] = own[..] {
+            names.extend([own.clone(), Identity::of_label(&own.label())].map(|it| (it, SELF.to_owned())));
+        }
+        for ((_, acl), paths) in rules {
+            let grant = acl.grants().map(|(identity, permissions)| {
+                let name = names
+                    .entry(identity)
+                    .or_insert_with_key(|it| exported.principal(it));
+                (name.clone(), letters(permissions))
+            });
+            let grant = grant.collect();
+            exported.rules.push(ExportedRule { paths, grant });
+        }
+        exported
+    }
+
+    /// Adds a principal that is named after its identity, and returns the name.
+    fn principal(&mut self, identity: &Identity) -> String {
+        let words = identity.name().split(|it: char| !it.is_ascii_alphanumeric());
+        let stem = words
+            .filter(|word| !word.is_empty())
+            .collect::<Vec<_>>()
+            .join("-")
+            .to_lowercase();
+        let is_free =
+            |name: &String| !["", ANYONE, SELF].contains(&&**name) && !self.principals.contains_key(name);
+        let numbered = (1..).map(|number| {
+            format!(
+                "{}-{stem}-{number}",
+                identity
+                    .scheme
+                    .replace(|it: char| !it.is_ascii_alphanumeric(), "")
+            )
+        });
+        let name = [stem.clone()]
+            .into_iter()
+            .chain(numbered)
+            .find(is_free)
+            .unwrap_or_default();
+        self.principals.insert(name.clone(), identity.label());
+        name
+    }
+
+    /// Returns the rules as TOML, followed by the principals as a comment.
+    pub fn text(&self) -> String {
+        // A JSON string is a TOML string.
+        let string = |text: &str| printable_json(&serde_json::Value::from(text).to_string()).into_owned();
+        let mut out = String::new();
+        for ExportedRule { paths, grant } in &self.rules {
+            let paths: Vec<String> = paths.iter().map(|path| string(path)).collect();
+            let grant: Vec<String> = grant
+                .iter()
+                .map(|(name, letters)| format!("{name} = \"{letters}\""))
+                .collect();
+            let apart = if out.is_empty() { "" } else { "\n" };
+            let _ = writeln!(
+                out,
+                "{apart}[[acl.rule]]\npaths = [{}]\ngrant = {{ {} }}",
+                paths.join(", "),
+                grant.join(", ")
+            );
+        }
+        if !self.principals.is_empty() {
+            out.push_str("\n# Add these to the machine configuration:\n# [acl.principals]\n");
+        }
+        for (name, label) in &self.principals {
+            let _ = match label.starts_with("digest:") {
+                true => writeln!(
+                    out,
+                    "# {name} = {{ file = \"/etc/treekeeper/principals/{name}\" }}  # contains {}",
+                    string(&format!("{label}:HASH"))
+                ),
+                false => writeln!(out, "# {name} = {}", string(label)),
+            };
+        }
+        out
+    }
+}

@@ -1,0 +1,371 @@
+//! One sync of the ACL simulation: performs the operation's requests at once, and meets its mishap.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use memkeeper::database::{
+    self, Acl as Entry, ConnectionId, Delete, ErrorCode, Permissions, Response, Write,
+};
+use treekeeper_core::exchange::{
+    Acquire, Barrier, Exchange, Expected, Heard, Multi, Pipeline, Prepare, ReadCluster, ReadLimits,
+    ReadMethod, Step, TreeReader, Waiting,
+};
+use treekeeper_core::gate::Relation;
+use treekeeper_core::layer::{self, Rules};
+use treekeeper_core::model::acl::{ALL, Acl, AclEntry, Identity, READ};
+use treekeeper_core::model::acl_rules::{AclMode, AclPolicy, AclRule};
+use treekeeper_core::model::cluster::LockStyle;
+use treekeeper_core::model::protect::Glob;
+use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath, Zxid};
+use treekeeper_core::operation::{
+    Answer, BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Request, Scope,
+    Survey, SyncOptions, Timestamp,
+};
+use treekeeper_core::plan::BatchLimits;
+use treekeeper_core::plan::acls::{FoundAcl, LiveAcl, SetAcl};
+use treekeeper_core::treefile::SourceFile;
+
+use super::ensemble::{Ensemble, READERS, address, revision};
+use super::{AclBug, Commit, Mishap, tree_file};
+use crate::process::read::request;
+use crate::translate;
+
+/// Requests of one sync; more mean that it never ends.
+const REQUESTS_MAX: usize = 200;
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A process with its session.
+pub struct Process<'a> {
+    ensemble: &'a mut Ensemble,
+    connection: ConnectionId,
+    session: i64,
+    candidates: Vec<ZnodePath>,
+    /// With the number of writes before it.
+    mishap: Option<(Mishap, usize)>,
+    pub has_struck: bool,
+    is_dead: bool,
+    is_lock_broken: bool,
+    bug: Option<AclBug>,
+}
+
+fn identity(principal: &str) -> Identity {
+    Identity::new("ip", &address(principal).to_string())
+}
+
+fn entries(acl: &Acl) -> Vec<Entry> {
+    let entry = |it: &AclEntry| Entry::new(Permissions(it.permissions), &it.scheme, &it.id);
+    acl.0.iter().map(entry).collect()
+}
+
+fn desired(commit: &Commit) -> Option<DesiredTree> {
+    let file = SourceFile {
+        name: "a.zk".to_owned(),
+        bytes: tree_file(commit).into_bytes(),
+    };
+    let rule = |(path, (_, readers)): (&&str, &(u64, Vec<&str>))| {
+        let readers = readers.iter().map(|name| ((*name).to_owned(), READ));
+        AclRule {
+            paths: Glob::parse(path).into_iter().collect(),
+            grant: readers.chain([("self".to_owned(), ALL)]).collect(),
+        }
+    };
+    Some(DesiredTree {
+        acl_rules: commit.iter().map(rule).collect(),
+        ..layer::read(&[Arc::new(file)], &Rules::default()).0?
+    })
+}
+
+fn context(number: usize) -> Context {
+    let named = READERS[1..].iter().chain(&["self"]);
+    Context {
+        sync_id: format!("{number:032}"),
+        actor: "somebody@somewhere".to_owned(),
+        lock_wait: Duration::ZERO,
+        delete_budget: Default::default(),
+        // Every change is a batch of its own, so that a crash can fall between any two.
+        batch_limits: BatchLimits {
+            transaction_bytes_max: 1,
+            batch_bytes_max: 1,
+            ..BatchLimits::default()
+        },
+        protect: Vec::new(),
+        secrets: Vec::new(),
+        hosts: Default::default(),
+        backup: BackupRules {
+            bytes_max: 0,
+            ..BackupRules::default()
+        },
+        before_sync: Vec::new(),
+        acl: Arc::new(AclPolicy {
+            mode: AclMode::Enforce,
+            scope: Glob::parse("/**").into_iter().collect(),
+            principals: named
+                .map(|name| ((*name).to_owned(), vec![identity(name)]))
+                .collect(),
+            default: None,
+        }),
+    }
+}
+
+impl<'a> Process<'a> {
+    /// Starts a process.
+    pub fn new(
+        ensemble: &'a mut Ensemble,
+        mishap: Option<(Mishap, usize)>,
+        bug: Option<AclBug>,
+    ) -> Process<'a> {
+        let (connection, session) = ensemble.connect("self");
+        Process {
+            ensemble,
+            connection,
+            session,
+            candidates: Vec::new(),
+            mishap,
+            has_struck: false,
+            is_dead: false,
+            is_lock_broken: false,
+            bug,
+        }
+    }
+
+    /// Syncs a commit, and returns whether it was applied.
+    pub fn sync(&mut self, number: usize, commit: &Commit) -> bool {
+        let mut operation = Operation::sync(SyncOptions::default(), context(number));
+        let mut answer = Some(Answer::Done);
+        for _ in 0..REQUESTS_MAX {
+            let Some(given) = answer.filter(|_| !self.is_dead) else {
+                break;
+            };
+            answer = match operation.next(given, Timestamp::UNIX_EPOCH) {
+                Request::Done(receipt) => return receipt.outcome.is_success(),
+                request => self.perform(request, number, commit),
+            };
+        }
+        false
+    }
+
+    /// Ends the session, as its expiry would.
+    pub fn end(mut self) {
+        let _ = self.call(database::Request::CloseSession);
+    }
+
+    fn perform(&mut self, request: Request, number: usize, commit: &Commit) -> Option<Answer> {
+        Some(match request {
+            Request::ReadCluster(depth) => Answer::Cluster(self.run(&mut ReadCluster::new(depth))?),
+            Request::Fetch { .. } => Answer::Fetched {
+                revision: Revision::parse(&revision(number))?,
+                repository: Revision::parse(&revision(0))?,
+            },
+            Request::Relate { .. } => Answer::Relation(Relation::Forward),
+            Request::ReadFiles { revision: asked, .. } if asked.as_str() != revision(number) => {
+                Answer::Invalid(Vec::new())
+            }
+            Request::ReadFiles { .. } => Answer::Desired {
+                names: ["a.zk".to_owned()].into(),
+                desired: Box::new(desired(commit)?),
+                protect: Vec::new(),
+                unread: Vec::new(),
+                validated: Default::default(),
+            },
+            Request::Prepare { hosts, state } => {
+                self.run(&mut Prepare::new(hosts.as_ref(), state.as_deref()))?;
+                Answer::Done
+            }
+            Request::AcquireLock(..) => self.acquire(number)?,
+            Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope)?)),
+            Request::Survey(_) => Answer::Surveyed(Box::new(Survey {
+                session: Some(vec![identity("self")]),
+                outside: Tree::new(LiveNode::unread()),
+            })),
+            Request::ReadAcls(paths) => Answer::Acls(paths.iter().map(|path| self.acl(path)).collect()),
+            Request::CheckAccess(_) => Answer::Denied(Vec::new()),
+            Request::Commit(commitment) => Answer::Commit(self.commit(&commitment)),
+            Request::Barrier => Answer::BarrierAnswered {
+                held: self.run(&mut Barrier::new(&self.candidates, TIMEOUT))?,
+                cluster: self.run(&mut ReadCluster::new(Depth::Hosts))?,
+            },
+            Request::ReadBack(_) => Answer::Differing(Vec::new()),
+            Request::Release => Answer::Done,
+            other => unreachable!("nothing here leads to `{}`", other.name()),
+        })
+    }
+
+    fn acquire(&mut self, number: usize) -> Option<Answer> {
+        let waiting = Waiting {
+            for_others: Duration::ZERO,
+            for_answers: TIMEOUT,
+        };
+        let mut acquire = Acquire::new(
+            LockStyle::default(),
+            "somebody",
+            vec![format!("{number:032}"); 2],
+            waiting,
+        );
+        let busy = self.run(&mut acquire)?;
+        self.candidates = acquire.candidates().to_vec();
+        busy.is_none().then(|| {
+            Answer::Lock(LockAnswer::Held {
+                candidates: self.candidates.clone(),
+                since_ms: 0,
+            })
+        })
+    }
+
+    fn call(&mut self, request: database::Request) -> Result<Response, ErrorCode> {
+        self.ensemble.call(self.connection, request)
+    }
+
+    fn run<E: Exchange>(&mut self, exchange: &mut E) -> Option<E::Output> {
+        let mut heard = Heard::Nothing;
+        loop {
+            heard = match exchange.next(heard, Duration::ZERO) {
+                Step::End(end) => return end.ok(),
+                Step::Ask(ask, _) => {
+                    translate::heard(&ask, self.call(translate::request(&ask)), self.session)
+                }
+                Step::Observe(scope, _) => Heard::Tree(Box::new(self.observe(&scope)?)),
+                Step::Wait { .. } => return None,
+            };
+        }
+    }
+
+    fn observe(&mut self, scope: &Scope) -> Option<LiveTree> {
+        let (tree, expected) = (Tree::new(LiveNode::unread()), Expected::default());
+        let mut reader = TreeReader::new(tree, scope, ReadMethod::Batched, ReadLimits::default());
+        while let Some(batch) = reader.next(0, &expected) {
+            let Ok(Response::Multi(results)) = self.call(request(&batch)) else {
+                return None;
+            };
+            reader
+                .take(
+                    batch,
+                    results.into_iter().map(translate::found).collect(),
+                    Duration::ZERO,
+                )
+                .ok()?;
+        }
+        Some(reader.finish())
+    }
+
+    fn acl(&mut self, path: &ZnodePath) -> FoundAcl {
+        let path = path.as_str().to_owned();
+        let Ok(Response::Acl(acl, stat)) = self.call(database::Request::GetAcl { path }) else {
+            return FoundAcl::Absent;
+        };
+        let grant = |it: &Entry| {
+            (
+                Identity::new(&it.identity.scheme, &it.identity.id),
+                it.permissions.0,
+            )
+        };
+        FoundAcl::Present(LiveAcl {
+            acl: Arc::new(Acl::of_grants(acl.iter().map(grant))),
+            version: stat.aversion,
+            czxid: Zxid(stat.czxid),
+        })
+    }
+
+    fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
+        let mut pipeline = Pipeline::new(Arc::clone(commitment));
+        while let Some(multi) = pipeline.send() {
+            pipeline.heard(self.transact(&multi, commitment));
+            let Some(calls) = pipeline.acl_calls() else {
+                continue;
+            };
+            if self.is_lock_broken {
+                self.ensemble.violation = Some("a group of calls began after the lock was broken".to_owned());
+            }
+            let replies = calls.iter().map(|call| self.set_acl(call, commitment)).collect();
+            pipeline.heard_acls(replies);
+        }
+        pipeline.end()
+    }
+
+    fn transact(&mut self, multi: &Multi, commitment: &Commitment) -> Heard {
+        let mut writes = translate::writes(multi);
+        for write in &mut writes {
+            if let Write::Create(create) = write
+                && let Some(acl) = commitment
+                    .plan()
+                    .acls
+                    .created
+                    .iter()
+                    .find(|(path, _)| path.as_str() == create.path)
+            {
+                create.acls = entries(acl.1);
+            }
+        }
+        self.write(database::Request::Multi(writes)).map_or_else(
+            || Heard::Lost(String::new()),
+            |result| translate::written(Ok(result)),
+        )
+    }
+
+    fn set_acl(&mut self, call: &SetAcl, commitment: &Commitment) -> Heard {
+        if !self.is_dead && !self.ensemble.version().contains("false") {
+            self.ensemble.violation = Some(format!("the ACL of {} is set without the marker", call.path));
+        }
+        let change = commitment.plan().acls.change_at(&call.path);
+        let interim = change.filter(|it| it.interim.is_some() && it.old.version == call.version);
+        let acl = match (self.bug, interim) {
+            (Some(AclBug::NewAclFirst), Some(change)) => &change.new,
+            (Some(AclBug::DataFirst), Some(change)) => &change.old.acl,
+            _ => &call.acl,
+        };
+        let is_contested = self.mishap == Some((Mishap::AclChanged, 0));
+        let request = database::Request::SetAcl {
+            path: call.path.as_str().to_owned(),
+            acls: entries(acl),
+            version: if self.bug == Some(AclBug::AnyVersion) {
+                -1
+            } else {
+                call.version
+            },
+        };
+        match self.write(request) {
+            None => Heard::Lost(String::new()),
+            Some(Err(code)) => Heard::Refused(None, translate::op_fault(code)),
+            Some(Ok(_)) if is_contested => {
+                self.ensemble.violation = Some(format!("an unseen ACL of {} was overwritten", call.path));
+                Heard::Done
+            }
+            Some(Ok(_)) => Heard::Done,
+        }
+    }
+
+    /// Performs a write, or meets the mishap; `None` if there is no reply.
+    fn write(&mut self, request: database::Request) -> Option<Result<Response, ErrorCode>> {
+        let striking = self
+            .mishap
+            .take_if(|(_, before)| *before == 0)
+            .map(|(mishap, _)| mishap);
+        self.mishap.iter_mut().for_each(|(_, before)| *before -= 1);
+        self.has_struck |= striking.is_some();
+        match (striking, &request) {
+            (Some(Mishap::Crash), _) => self.is_dead = true,
+            (Some(Mishap::LockBreak), _) => {
+                for path in self.candidates.clone() {
+                    let (path, version) = (path.as_str().to_owned(), -1);
+                    self.is_lock_broken |= self
+                        .call(database::Request::Delete(Delete { path, version }))
+                        .is_ok();
+                }
+            }
+            (Some(Mishap::AclChanged), database::Request::SetAcl { path, .. }) => {
+                let (path, acls) = (path.clone(), entries(&Acl::of_grants([(identity("self"), ALL)])));
+                let _ = self.call(database::Request::SetAcl {
+                    path,
+                    acls,
+                    version: -1,
+                });
+            }
+            _ => {}
+        }
+        if self.is_dead {
+            return None;
+        }
+        let result = self.call(request);
+        self.ensemble.check_readers();
+        (striking != Some(Mishap::LostReply)).then_some(result)
+    }
+}

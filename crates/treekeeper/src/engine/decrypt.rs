@@ -1,0 +1,151 @@
+//! Runs the programs of `[decrypt.NAME]`. Plaintext stays in this process's memory, and is never written anywhere.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use treekeeper_core::layer::{Decrypt, Destination, EncryptedFiles, Vault};
+use treekeeper_core::model::secret::masked_text;
+use treekeeper_core::model::{SharedBytes, printable};
+
+use crate::program::{self, ProgramError};
+
+/// The bytes of ciphertext and plaintext that are kept; beyond that, all are decrypted again when they are needed.
+const KEPT_BYTES_MAX: usize = 256 << 20;
+/// The characters of a program's errors that are shown.
+const ERRORS_MAX: usize = 300;
+
+/// One `[decrypt.NAME]` section.
+#[derive(Clone, Debug)]
+pub struct Decrypter {
+    pub run: Vec<String>,
+    pub timeout: Duration,
+    /// The names of the environment variables that it gets besides the usual ones.
+    pub environment: Vec<String>,
+    pub output_bytes_max: usize,
+    pub destination: Destination,
+}
+
+/// The sections of a machine, and what they have decrypted. A clone shares that.
+#[derive(Clone, Default)]
+pub struct Decrypters {
+    sections: Arc<BTreeMap<String, Decrypter>>,
+    kept: Arc<Mutex<Kept>>,
+}
+
+/// The name of a section, and a ciphertext.
+type Blob = (String, Vec<u8>);
+
+#[derive(Default)]
+struct Kept {
+    plaintexts: HashMap<Blob, SharedBytes>,
+    bytes: usize,
+}
+
+/// The decryption of one commit: a failure is not repeated within it, and is tried again for the next.
+struct Attempt {
+    decrypters: Decrypters,
+    failed: HashMap<Blob, String>,
+    /// The sections whose program hangs or cannot be started, which no other file would change.
+    broken: HashMap<String, String>,
+}
+
+impl Decrypters {
+    /// Returns these sections, which have decrypted nothing.
+    pub fn new(sections: BTreeMap<String, Decrypter>) -> Decrypters {
+        Decrypters {
+            sections: Arc::new(sections),
+            kept: Arc::default(),
+        }
+    }
+
+    /// Returns the vault for the files of one commit.
+    pub fn vault(&self, rules: &[EncryptedFiles]) -> Vault {
+        let attempt = Attempt {
+            decrypters: self.clone(),
+            failed: HashMap::new(),
+            broken: HashMap::new(),
+        };
+        Vault::new(attempt, rules)
+    }
+}
+
+impl fmt::Debug for Decrypters {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_list().entries(self.sections.keys()).finish()
+    }
+}
+
+impl Decrypt for Attempt {
+    fn destination(&self, with: &str) -> Option<Destination> {
+        Some(self.decrypters.sections.get(with)?.destination.clone())
+    }
+
+    fn decrypt(&mut self, with: &str, ciphertext: &[u8]) -> Result<SharedBytes, String> {
+        let (section, blob) = (
+            &self.decrypters.sections[with],
+            (with.to_owned(), ciphertext.to_vec()),
+        );
+        // It is held while the program runs, so that two readers of a commit do not both run it.
+        let mut kept = self
+            .decrypters
+            .kept
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if let Some(plaintext) = kept.plaintexts.get(&blob) {
+            return Ok(plaintext.clone());
+        }
+        if let Some(why) = self.failed.get(&blob).or(self.broken.get(with)) {
+            return Err(why.clone());
+        }
+        match section.run(ciphertext) {
+            Ok(plaintext) => {
+                if kept.bytes > KEPT_BYTES_MAX {
+                    *kept = Kept::default();
+                }
+                kept.bytes += ciphertext.len() + plaintext.len();
+                Ok(kept.plaintexts.entry(blob).or_insert(plaintext.into()).clone())
+            }
+            Err(error) => {
+                let why = section.reason(&error);
+                match error {
+                    ProgramError::NotStarted(_) | ProgramError::TooLong(_) => {
+                        self.broken.insert(blob.0, why.clone())
+                    }
+                    _ => self.failed.insert(blob, why.clone()),
+                };
+                Err(why)
+            }
+        }
+    }
+}
+
+impl Decrypter {
+    /// Files are read by threads with and without a runtime, so the program gets a thread and a runtime of its own.
+    fn run(&self, ciphertext: &[u8]) -> Result<Vec<u8>, ProgramError> {
+        let run = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let limits = (&self.environment[..], self.output_bytes_max);
+            runtime
+                .map_err(ProgramError::NotStarted)?
+                .block_on(program::filter(&self.run, ciphertext, self.timeout, limits))
+        };
+        std::thread::scope(|scope| scope.spawn(run).join())
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    fn reason(&self, error: &ProgramError) -> String {
+        let said = match error {
+            ProgramError::Failed { output, .. } => output.lines().find(|line| !line.trim().is_empty()),
+            _ => None,
+        };
+        let said = said.map(|line| {
+            format!(
+                ": {}",
+                masked_text(line).chars().take(ERRORS_MAX).collect::<String>()
+            )
+        });
+        printable(&format!("{} {error}{}", self.run[0], said.unwrap_or_default())).into_owned()
+    }
+}

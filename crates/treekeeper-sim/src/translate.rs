@@ -160,6 +160,7 @@ fn stat_of(stat: &memkeeper::database::Stat) -> Stat {
     }
 }
 
+/// Returns what an error code means for an operation.
 pub fn op_fault(code: ErrorCode) -> OpFault {
     match code {
         ErrorCode::NoNode => OpFault::NoNode,

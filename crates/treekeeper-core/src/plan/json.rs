@@ -43,34 +43,7 @@ pub fn write_plan_with(
     about: About<'_>,
     secrets: Secrets<'_>,
 ) -> fmt::Result {
-    let Counts {
-        create,
-        set,
-        delete,
-        acl,
-    } = plan.counts();
-    let bytes: usize = batches.iter().map(|batch| batch.bytes).sum();
-    // `schema`, `create`, `change` and `delete` are deprecated: scripts written for 0.1.0 read them.
-    out.write_str("{\"schema\":1,\"counts\":{")?;
-    write!(
-        out,
-        "\"created\":{create},\"changed\":{set},\"deleted\":{delete},"
-    )?;
-    write!(out, "\"create\":{create},\"change\":{set},\"delete\":{delete},")?;
-    if plan.acls.differing() > 0 {
-        write!(
-            out,
-            "\"acls_changed\":{acl},\"acls_reported\":{},",
-            plan.acls.reported.len()
-        )?;
-    }
-    write!(out, "\"unchanged\":{},", plan.unchanged)?;
-    write!(
-        out,
-        "\"managed\":{}}},\"transactions\":{},\"bytes\":{bytes}",
-        plan.managed,
-        batches.len()
-    )?;
+    write_head(out, plan, batches)?;
     let items_max = about.items_max.unwrap_or(usize::MAX);
     // The last ones are the deletes, which matter most.
     let left_out = plan.changes.len().saturating_sub(items_max);
@@ -109,6 +82,38 @@ pub fn write_plan_with(
         write_obstacle,
     )?;
     out.write_str("}\n")
+}
+
+/// Writes the beginning of the object: the counts and the size.
+fn write_head(out: &mut impl Write, plan: &Plan, batches: &[Batch]) -> fmt::Result {
+    let Counts {
+        create,
+        set,
+        delete,
+        acl,
+    } = plan.counts();
+    let bytes: usize = batches.iter().map(|batch| batch.bytes).sum();
+    // `schema`, `create`, `change` and `delete` are deprecated: scripts written for 0.1.0 read them.
+    out.write_str("{\"schema\":1,\"counts\":{")?;
+    write!(
+        out,
+        "\"created\":{create},\"changed\":{set},\"deleted\":{delete},"
+    )?;
+    write!(out, "\"create\":{create},\"change\":{set},\"delete\":{delete},")?;
+    if plan.acls.differing() > 0 {
+        write!(
+            out,
+            "\"acls_changed\":{acl},\"acls_reported\":{},",
+            plan.acls.reported.len()
+        )?;
+    }
+    write!(out, "\"unchanged\":{},", plan.unchanged)?;
+    write!(
+        out,
+        "\"managed\":{}}},\"transactions\":{},\"bytes\":{bytes}",
+        plan.managed,
+        batches.len()
+    )
 }
 
 /// Writes the ACLs that differ, and the encrypted znodes that were not compared, if there are any.

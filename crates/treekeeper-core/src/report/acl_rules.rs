@@ -127,7 +127,7 @@ impl ExportedRules {
             let _ = match label.starts_with("digest:") {
                 true => writeln!(
                     out,
-                    "# {name} = {{ file = \"/etc/treekeeper/principals/{name}\" }}  # contains {}",
+                    "# {name} = {{ file = \"/etc/treekeeper/{name}.acl\" }}  # contains {}",
                     string(&format!("{label}:HASH"))
                 ),
                 false => writeln!(out, "# {name} = {}", string(label)),

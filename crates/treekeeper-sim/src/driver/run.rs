@@ -240,15 +240,16 @@ impl Driver<'_> {
                 Answer::Cluster(self.reopen().await?)
             }
             Request::ReadBack(plan) => Answer::Differing(session.run(&mut ReadBack::new(plan)).await?),
-            Request::Release => {
-                let candidates = std::mem::take(&mut self.candidates);
-                let released = session.run(&mut Release::new(candidates)).await;
-                self.session.is_spent = released.is_err();
-                released?;
-                Answer::Done
-            }
+            Request::Release => self.release().await?,
             Request::Done(_) => unreachable!("the loop ends before"),
         })
+    }
+
+    async fn release(&mut self) -> Result<Answer, SessionError> {
+        let candidates = std::mem::take(&mut self.candidates);
+        let released = self.session.run(&mut Release::new(candidates)).await;
+        self.session.is_spent = released.is_err();
+        released.map(|_| Answer::Done)
     }
 
     async fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {

@@ -59,6 +59,7 @@ impl Session {
     }
 }
 
+/// Returns the multi-read of a batch.
 pub fn request(batch: &Batch) -> Request {
     let read = |(what, path): (What, &str)| match what {
         What::Children => Reads::Children(path.to_owned()),

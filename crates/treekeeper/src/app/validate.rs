@@ -101,10 +101,8 @@ impl TreeFiles {
     /// # Errors
     /// Mounted files that cannot be read.
     pub fn judge(&self, rules: &Rules, decrypters: &Decrypters) -> Result<Verdict, Problem> {
-        let rules = &Rules {
-            layers: self.layers.clone(),
-            ..rules.clone()
-        };
+        let mut rules = rules.clone();
+        rules.layers = self.layers.clone();
         let (said, mut diagnostics) = self.settings_together();
         let Together {
             protect,
@@ -119,7 +117,7 @@ impl TreeFiles {
         };
         // Tree files are named from the working directory on, and so is what their values name.
         let files = self.files.iter().map(|file| &**file);
-        let mut with_values = engine::with_file_values(rules, files, &mut beside)?;
+        let mut with_values = engine::with_file_values(&rules, files, &mut beside)?;
         let of_values = encrypted
             .iter()
             .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
@@ -128,7 +126,7 @@ impl TreeFiles {
             .iter_mut()
             .for_each(|rules| vault.seal_values(&mut rules.files));
         vault.rules = encrypted.into();
-        let rules = with_values.as_ref().unwrap_or(rules);
+        let rules = &with_values.unwrap_or(rules);
         let (desired, found) = layer::read(&self.files, rules);
         diagnostics.splice(0..0, found);
         mounts.extend(rules.mounts.iter().map(Declared::configured));

@@ -160,20 +160,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Reasons why the newest commit is blocked, by `treekeeper explain` code",
         blocked,
     );
-    if let Drift::Known(counts) = &report.drift {
-        gauge(
-            registry,
-            "drift_znodes",
-            "Znodes that differ from the deployed commit",
-            counts.create + counts.set + counts.delete,
-        );
-        gauge(
-            registry,
-            "drift_acls",
-            "ACLs that differ from the rules of the deployed commit",
-            counts.acl,
-        );
-    }
+    drift(registry, &report.drift);
     if let Some(behind) = report.behind {
         gauge(
             registry,
@@ -195,6 +182,24 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Whether the last read of the cluster succeeded",
         i64::from(connected),
     );
+}
+
+/// Adds how far the live tree is from the deployed commit, if that is known.
+fn drift(registry: &mut Registry, drift: &Drift) {
+    if let Drift::Known(counts) = drift {
+        gauge(
+            registry,
+            "drift_znodes",
+            "Znodes that differ from the deployed commit",
+            counts.create + counts.set + counts.delete,
+        );
+        gauge(
+            registry,
+            "drift_acls",
+            "ACLs that differ from the rules of the deployed commit",
+            counts.acl,
+        );
+    }
 }
 
 /// Adds how far the hosts are.

@@ -111,6 +111,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
             ("process", 6),
             ("saboteur", 7),
             ("driver", 8),
+            ("acl_phase", 8),
             ("actors", 9),
             ("fleet", 10),
             ("scenario", 11),

@@ -329,7 +329,7 @@ fn exported_rules_leave_the_acls_as_they_are() {
 
     # Add these to the machine configuration:
     # [acl.principals]
-    # solr = { file = "/etc/treekeeper/principals/solr" }  # contains "digest:solr:HASH"
+    # solr = { file = "/etc/treekeeper/solr.acl" }  # contains "digest:solr:HASH"
     "#);
     commit(&secured, "second", TREE, &exported);
     assert!(

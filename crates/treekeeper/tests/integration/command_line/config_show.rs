@@ -30,6 +30,7 @@ fn without_files_everything_is_a_default() {
     before_sync = []                             # default
     # cluster                                    # not set: the connection string
     notify = []                                  # default
+    decrypt = {  }                               # default
 
     [git]
     # url                                        # not set: required by commands that read the repository
@@ -105,6 +106,11 @@ fn without_files_everything_is_a_default() {
     # keytab                                     # not set: the ticket cache of `kinit`
     # service                                    # not set: zookeeper
     # server_principal                           # not set: derived from `service`
+
+    [acl]
+    mode = "report"                              # default
+    scope = []                                   # default
+    principals = {  }                            # default
 
     [serve]
     listen = "127.0.0.1:7070"                    # default

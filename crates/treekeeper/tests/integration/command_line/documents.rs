@@ -62,6 +62,12 @@ fn every_configuration_in_the_documents_is_ok() {
         fs::write(home.join(name), "\x05 a secret that is long enough for all\n").unwrap();
         fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
+    fs::write(
+        home.join("backup.acl"),
+        format!("digest:{}", super::secured::digest("backup")),
+    )
+    .unwrap();
+    fs::set_permissions(home.join("backup.acl"), fs::Permissions::from_mode(0o600)).unwrap();
     let mut count = 0;
     for (name, text) in documents() {
         for block in blocks("toml", &text) {

@@ -162,6 +162,9 @@ fn without_a_code_all_are_listed() {
     TK1019  drift                    the sync would overwrite drift (exit code 3)
     TK1020  no-backup                the daemon cannot create a backup (exit code 3)
     TK1021  before-sync              a before_sync command rejected the plan (exit code 3)
+    TK1022  acl-rule                 an ACL rule exceeds what the machine allows (exit code 3)
+    TK1023  acl-lockout              treekeeper would lose access, or lacks it (exit code 3)
+    TK1024  world-readable           anyone could read decrypted data (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout
@@ -197,6 +200,8 @@ fn without_a_code_all_are_listed() {
     TK1137  not-properties           the znode contains plain text, not properties
     TK1138  export-incomplete        some znodes cannot be exported to a tree file
     TK1139  server-setup             the server configuration is not supported
+    TK1140  not-decrypted            an encrypted file cannot be decrypted
+    TK1141  encrypted-file           an encrypted file cannot be used where the commit puts it
     TK1150  capture-incomplete       some drift could not be captured
     TK1151  no-clone                 the current directory is not in a git clone
     TK1201  git-argument             a URL, revision or directory is not safe to pass to git
@@ -221,6 +226,7 @@ fn without_a_code_all_are_listed() {
     TK1310  anchor-or-tag            a YAML file contains a tag
     TK1360  repeated-key             a properties file repeats a key
     TK1361  stray-file               a mount contains a git or desktop metadata file
+    TK1362  not-compared             an encrypted file was not decrypted
     TK1370  no-profiles              a document requires a profile, but the mount has no `profiles`
     TK1371  alias-expansion          YAML aliases are recursive or expand too far
     TK1380  bad-content              a znode is not in the format that a validation rule requires
@@ -235,7 +241,7 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
     error: unknown code or name `not-convergd`
-    hint: did you mean `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1015` (not-taken-over)? `treekeeper explain` lists them all
+    hint: did you mean `treekeeper explain TK1002` (not-converged) or `treekeeper explain TK1151` (no-clone) or `treekeeper explain TK1362` (not-compared)? `treekeeper explain` lists them all
     ");
     assert_snapshot!(said(&["explain", "TK0199"]), @"
     error: unknown code or name `TK0199`
@@ -268,6 +274,9 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1019  drift             the sync would overwrite drift (exit code 3)
     TK1020  no-backup         the daemon cannot create a backup (exit code 3)
     TK1021  before-sync       a before_sync command rejected the plan (exit code 3)
+    TK1022  acl-rule          an ACL rule exceeds what the machine allows (exit code 3)
+    TK1023  acl-lockout       treekeeper would lose access, or lacks it (exit code 3)
+    TK1024  world-readable    anyone could read decrypted data (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

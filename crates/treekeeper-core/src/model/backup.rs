@@ -30,6 +30,11 @@ pub fn is_backup(path: &ZnodePath) -> bool {
     path.as_str().contains("/treekeeper/backups/")
 }
 
+/// Returns whether a znode is a part of a backup that holds no data: an index, or one that only saves an ACL.
+pub fn is_bare_part(path: &ZnodePath, data: &[u8]) -> bool {
+    is_backup(path) && (path.name().ends_with(INDEX_SUFFIX) || data == MAGIC)
+}
+
 /// The name of a part. Index parts sort first within a backup, so an evicted one stops being listed at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartName {
@@ -77,15 +82,14 @@ pub struct Original {
     pub replaced: Replaced,
 }
 
-/// What an operation replaced of a znode.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// What an operation replaced of a znode; if it replaced both, the znode is saved once for each.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Replaced {
     #[default]
     Data,
     /// The data are not saved: a copy would stay readable through the ACL that was replaced.
     Acl,
-    Both,
 }
 
 impl Replaced {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Goal, Operation, Request, Scope, Stage};
 use crate::gate::Blocker;
-use crate::model::acl::{Acl, Identity};
+use crate::model::acl::{ALL, Acl, Identity, READ};
 use crate::model::acl_rules::{AclMode, SELF};
 use crate::model::cluster::StateReading;
 use crate::model::{DataVersion, LiveTree, ZnodePath, listed, printable};
@@ -195,21 +195,34 @@ impl Operation {
         targets
     }
 
-    /// Returns the existing znodes whose ACLs a restore puts back.
-    fn restored_targets(&self, live: &LiveTree) -> Vec<Target> {
+    /// Returns the existing znodes whose ACLs a restore puts back, except those that would expose decrypted data.
+    fn restored_targets(&mut self, live: &LiveTree) -> Vec<Target> {
         let originals = self.restored().into_iter().flat_map(|it| &it.znodes);
         let originals = originals.filter(|it| !it.replaced.is_data() && !it.acl.is_masked());
-        let targets = originals.filter_map(|original| {
+        let secret = self.cluster.state.decrypted();
+        let (exposing, originals): (Vec<_>, Vec<_>) =
+            originals.partition(|it| it.acl.of_anyone() & READ != 0 && secret.has(&it.path));
+        let targets = originals.into_iter().filter_map(|original| {
             let node = live.content(live.find(&original.path)?);
+            // Identities that `self` has gained since the backup keep their access.
+            let is_new = |it: &&Identity| original.acl.granted_to(std::slice::from_ref(it)) == 0;
+            let added = self.acls.own.iter().filter(is_new).map(|it| (it.clone(), ALL));
             Some(Target {
                 path: original.path.clone(),
-                acl: Arc::new(original.acl.clone()),
+                acl: Arc::new(Acl::of_grants(original.acl.grants().chain(added))),
                 live: Some((node.czxid, node.acl_version)),
                 is_in_scope: true,
             })
         });
         let mut targets: Vec<Target> = targets.collect();
         targets.sort_by(|one, other| one.path.cmp(&other.path));
+        let named: Vec<_> = exposing.iter().map(|it| printable(it.path.as_str())).collect();
+        if !named.is_empty() {
+            let named = listed(&named, NAMED_MAX);
+            self.receipt.warn_once(format!(
+                "the ACL of {named} is not restored: anyone could read decrypted data"
+            ));
+        }
         targets
     }
 

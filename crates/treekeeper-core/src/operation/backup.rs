@@ -19,6 +19,9 @@ use crate::plan::{self, Change, Commits, Plan, Wire};
 const PART_BYTES_MAX: usize = 48_000;
 const PART_BYTES_MIN: usize = 256;
 
+/// In place of the transaction that last wrote a znode whose ACL is saved.
+const OF_AN_ACL: Zxid = Zxid(-1);
+
 /// How far the backup of an operation is.
 #[derive(Debug, Default)]
 pub(super) struct BackingUp {
@@ -27,8 +30,6 @@ pub(super) struct BackingUp {
     wanted: Vec<(Original, Zxid, Zxid)>,
     /// What was written ahead for earlier plans of this operation.
     saved: BTreeSet<(ZnodePath, Zxid)>,
-    /// Those among them whose ACLs were saved to be restored.
-    saved_acls: BTreeSet<ZnodePath>,
     /// The parts of those; any later one is left over from a write that was not confirmed.
     parts: usize,
     /// The number of parts once the writes at hand have landed.
@@ -96,22 +97,16 @@ impl Operation {
         mut wanted: Vec<(Original, Zxid, Zxid)>,
     ) -> Vec<(Original, Zxid, Zxid)> {
         let changes = plan.acls.changes.iter();
-        let unsaved = changes.filter(|it| !self.backup.saved_acls.contains(&it.path));
-        let mut unsaved: BTreeMap<_, _> = unsaved.map(|it| (&it.path, it.old.czxid)).collect();
-        for (original, ..) in &mut wanted {
-            if unsaved.remove(&original.path).is_some() {
-                original.replaced = Replaced::Both;
-            }
-        }
-        wanted.extend(unsaved.into_iter().map(|(path, czxid)| {
+        let unsaved = changes.filter(|it| !self.backup.saved.contains(&(it.path.clone(), OF_AN_ACL)));
+        wanted.extend(unsaved.map(|change| {
             let original = Original {
-                path: path.clone(),
+                path: change.path.clone(),
                 data: SharedBytes::default(),
                 acl: Acl::default(),
                 is_deleted: false,
                 replaced: Replaced::Acl,
             };
-            (original, czxid, Zxid(0))
+            (original, change.old.czxid, OF_AN_ACL)
         }));
         wanted
     }
@@ -135,8 +130,9 @@ impl Operation {
 
     /// Says in the receipt what becomes of what the plan overwrites; returns why that forbids the plan.
     pub(super) fn judge_backup(&mut self) -> Option<Blocker> {
-        let (znodes, unsaved) = (self.backup.wanted.len(), self.unsaved());
-        let saved = self.backup.saved.len();
+        let wanted = self.backup.wanted.iter().map(|(it, _, mzxid)| (&it.path, *mzxid));
+        let (znodes, unsaved) = (count(wanted), self.unsaved());
+        let saved = count(self.backup.saved.iter().map(|(path, mzxid)| (path, *mzxid)));
         let (lost, why_lost) = self.backup.lost.clone().unzip();
         let lost = lost.unwrap_or(0);
         self.receipt.backup = (znodes + saved + lost > 0).then(|| Backup {
@@ -182,7 +178,17 @@ impl Operation {
         for (place, found) in std::mem::take(&mut store.acls).into_iter().enumerate() {
             let (original, czxid, _) = &mut self.backup.wanted[place];
             match found {
-                Some((acl, created)) if created == *czxid => original.acl = acl,
+                Some((acl, created)) if created == *czxid => {
+                    // A copy must not stay open to those whom the plan shuts out.
+                    let change = self
+                        .plan
+                        .as_ref()
+                        .and_then(|plan| plan.acls.change_at(&original.path));
+                    let interim = change
+                        .and_then(|it| it.interim.as_deref())
+                        .filter(|_| original.replaced.is_data());
+                    original.acl = interim.cloned().unwrap_or(acl);
+                }
                 _ => {
                     let path = original.path.clone();
                     return self
@@ -324,10 +330,6 @@ impl Operation {
     /// Notes that the backup at hand is in the store.
     fn note_saved(&mut self) {
         let wanted = std::mem::take(&mut self.backup.wanted).into_iter();
-        let acls = wanted.as_slice().iter().filter(|(it, ..)| !it.replaced.is_data());
-        self.backup
-            .saved_acls
-            .extend(acls.map(|(it, ..)| it.path.clone()));
         self.backup
             .saved
             .extend(wanted.map(|(it, _, mzxid)| (it.path, mzxid)));
@@ -373,4 +375,15 @@ impl Operation {
             .and_then(Backup::warning);
         self.receipt.warnings.extend(sentence);
     }
+}
+
+/// Returns how many znodes these copies are of: a saved ACL does not count beside the data of its znode.
+fn count<'a>(copies: impl Iterator<Item = (&'a ZnodePath, Zxid)>) -> usize {
+    let (acls, data): (Vec<_>, Vec<_>) = copies.partition(|(_, mzxid)| *mzxid == OF_AN_ACL);
+    let with_data: BTreeSet<_> = data
+        .iter()
+        .filter(|_| !acls.is_empty())
+        .map(|(path, _)| path)
+        .collect();
+    data.len() + acls.iter().filter(|(path, _)| !with_data.contains(path)).count()
 }

@@ -5,7 +5,7 @@ use std::iter;
 
 use super::{Edit, EditOptions, Failure, Goal, Operation, Restore, Scope, denial};
 use crate::model::acl::Acl;
-use crate::model::backup::{Original, Replaced};
+use crate::model::backup::Original;
 use crate::model::{LiveTree, SharedBytes, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
 
@@ -27,11 +27,9 @@ impl Operation {
             return BTreeMap::new();
         };
         let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
-        let originals = restore
-            .znodes
-            .iter()
-            .chain(&restore.parents)
-            .filter(|it| written.contains(&it.path) && plan.acls.change_at(&it.path).is_none());
+        let originals = restore.znodes.iter().chain(&restore.parents).filter(|it| {
+            it.replaced.is_data() && written.contains(&it.path) && plan.acls.change_at(&it.path).is_none()
+        });
         originals.map(|it| (it.path.clone(), it.acl.clone())).collect()
     }
 
@@ -66,11 +64,14 @@ pub(super) fn scope(originals: &[Original]) -> Scope {
 
 /// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
 pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
-    let absent = restore.parents.iter().filter(|it| live.find(&it.path).is_none());
+    let absent = restore
+        .parents
+        .iter()
+        .filter(|it| it.replaced.is_data() && live.find(&it.path).is_none());
     let with_data: Vec<Original> = restore
         .znodes
         .iter()
-        .filter(|it| it.replaced != Replaced::Acl)
+        .filter(|it| it.replaced.is_data())
         .cloned()
         .collect();
     let originals = with_data.iter().chain(absent);

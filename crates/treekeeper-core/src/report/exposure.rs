@@ -8,6 +8,7 @@ use strum::IntoStaticStr;
 
 use super::counted;
 use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
+use crate::model::backup::is_bare_part;
 use crate::model::secret::has_secrets;
 use crate::model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 
@@ -79,6 +80,7 @@ impl Exposure {
             if node.is_unread() || !acls.contains_key(path) {
                 found.unreadable.push(path.as_str().to_owned());
             } else if granted & READ != 0
+                && !is_bare_part(path, &node.data)
                 && (decrypted.has(path) || has_secrets(path, &node.data, secret_names))
             {
                 found.secrets.push(path.as_str().to_owned());

@@ -75,6 +75,9 @@ pub struct SavedZnode {
     pub bytes: usize,
     /// Whether the operation deleted it.
     pub deleted: bool,
+    /// Whether this is its old ACL, and not its data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub acl: bool,
 }
 
 /// What git knows of commits, by their ids.
@@ -222,6 +225,7 @@ impl KnownDeployment {
         };
         let lines = self.backup.iter().map(|it| {
             let (path, bytes) = (printable(&it.path), counted(it.bytes, "byte"));
+            let bytes = if it.acl { "ACL" } else { &bytes };
             format!("  {} {path} ({bytes})", if it.deleted { '-' } else { '~' })
         });
         [head].into_iter().chain(lines).collect()

@@ -394,7 +394,7 @@ fn fixing(fix: &Fix) -> &'static str {
             "pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case"
         }
         Fix::Decryption => {
-            "nothing was written; check the program and its key in [decrypt.NAME] of the machine configuration"
+            "nothing was written; check that the file is encrypted for this machine's key, and check [decrypt.NAME] in the machine configuration"
         }
         Fix::MirrorPlace => "pass --tree-directory DIR",
         Fix::SecretPlace => {

@@ -88,6 +88,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<Chosen, Problem> {
                 path: it.path,
                 bytes: it.bytes,
                 deleted: it.deleted,
+                acl: !it.replaced.is_data(),
             });
         chosen.deployment.backup = saved.collect();
     }

@@ -83,7 +83,7 @@ pub async fn read_index(
     for name in indexes {
         let listed = backup::read_index(&session.part(name).await?).ok_or(BackupFault::Damaged(number))?;
         // Of a znode that was saved twice, the later copy is the one that was overwritten.
-        located.extend(listed.into_iter().map(|it| (it.path.clone(), it)));
+        located.extend(listed.into_iter().map(|it| ((it.path.clone(), it.replaced), it)));
     }
     Ok(located.into_values().collect())
 }

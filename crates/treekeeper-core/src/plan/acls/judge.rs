@@ -155,7 +155,7 @@ impl Judging<'_> {
         if old.granted_to(self.session) & ADMIN == 0 {
             return Some(AclFault::NotAdmin(path.clone()));
         }
-        // Decrypted data outlive their file in an orphan, and a restore knows no commit.
+        // Decrypted data outlive their file in an orphan.
         let is_replaced = is_written || self.desired.is_some_and(|it| it.root_of(path).is_some());
         let opens = change.new.of_anyone() & !old.of_anyone() & READ != 0;
         (opens && !is_replaced && self.secret.has(path)).then(|| AclFault::Exposes(path.clone(), None))

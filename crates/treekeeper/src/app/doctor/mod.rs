@@ -14,6 +14,7 @@ use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::{LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::remedy::Fix;
+use treekeeper_core::model::{DesiredTree, printable};
 use treekeeper_core::operation::{Depth, KnownCommits, Timestamp};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::{Finding, Level};
@@ -69,7 +70,7 @@ pub fn repository(
         );
         return (vec![git, missing], Vec::new());
     };
-    let mut roots = Vec::new();
+    let (mut roots, mut sealed) = (Vec::new(), None);
     let looked = repository.and_then(|repository| {
         let mut source = repository.source(None).for_a_look();
         let started = Instant::now();
@@ -86,6 +87,10 @@ pub fn repository(
         let defined = desired.iter().flat_map(|desired| desired.roots.keys());
         roots.extend(defined.map(|root| ZnodePath::root().join(root)));
         roots.extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
+        if !settings.encrypted.is_empty() {
+            let desired = source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?;
+            sealed = desired.as_ref().and_then(not_decrypted);
+        }
         let read = (files.len(), settings.mounts.len());
         Ok((revision, took, read, errors.len()))
     });
@@ -118,7 +123,25 @@ pub fn repository(
             ),
         ),
     };
+    let repository = sealed.unwrap_or(repository);
     (vec![git, repository], roots)
+}
+
+/// Returns a warning if this machine cannot decrypt a file: it can review commits, but not sync them.
+fn not_decrypted(desired: &DesiredTree) -> Option<Finding> {
+    let (file, why) = desired
+        .encrypted
+        .values()
+        .find_map(|it| Some((&it.file, it.plaintext.fault()?)))?;
+    let text = format!(
+        "{} cannot be decrypted, so a sync would fail: {why}",
+        printable(file)
+    );
+    Some(Finding::warning(
+        "repository",
+        text,
+        "`treekeeper explain TK1140` says what to check",
+    ))
 }
 
 /// Checks ZooKeeper; stops at the first failure to connect.

@@ -282,6 +282,11 @@ fn removing_an_identity_of_self_needs_adopt() {
     assert_snapshot!(secured.refused("sync --repair", 3), @"refused[TK1023]: the sync would remove digest:ci from `self`, which earlier syncs have granted access");
     secured.run("sync --adopt", 0);
     assert_eq!(secured.acl("/configs"), "keeper:cdrwa v1");
+    // Restoring the ACLs from before an identity was added does not lock it out.
+    secured.configure("keeper", &both);
+    secured.run("sync --repair", 0);
+    secured.run("restore 3", 0);
+    assert_eq!(secured.acl("/configs"), "ci:cdrwa keeper:cdrwa v2");
 }
 
 #[test]

@@ -195,6 +195,14 @@ fn without_the_key_reviews_work_and_a_sync_fails() {
             .contains("encrypted, not compared")
     );
     secured.run("diff --exit-code", 0);
+    assert!(
+        secured
+            .scene
+            .treekeeper
+            .run(&["doctor"])
+            .stdout
+            .contains("cannot be decrypted")
+    );
     assert_snapshot!(secured.refused("sync", 1), @"error[TK1140]: motto.age cannot be decrypted: the machine configuration has no [decrypt.age]");
     assert_eq!(secured.keeper.text("/solr/plain.txt"), "visible-one");
 }
@@ -367,4 +375,31 @@ fn a_daemon_decrypts_each_blob_once_heals_it_and_shows_it_nowhere() {
     }
     assert!(!daemon.messages_until_ended("-TERM").contains(PLANTED));
     assert_eq!(keyed.runs() - before, 6, "three files of two commits");
+}
+
+#[test]
+fn closing_an_exposed_secret_leaves_no_open_copy_and_a_restore_does_not_open_it() {
+    let keyed = Keyed::synced();
+    let secured = &keyed.secured;
+    keyed.configure("mode = 'enforce'\n", "");
+    secured.keeper.set("/solr/conf.json", b"rotated by hand");
+    secured.open("/solr/conf.json", Permissions::READ);
+    assert!(
+        secured
+            .run("sync --repair", 0)
+            .contains("Saved 1 znode in backup 2")
+    );
+    assert!(
+        secured
+            .run("history show 2", 0)
+            .contains("~ /solr/conf.json (ACL)")
+    );
+    assert!(secured.run("acl audit", 2).contains(" 0 with exposed secrets"));
+    assert!(
+        secured
+            .run("restore 2", 0)
+            .contains("the ACL of /solr/conf.json is not restored")
+    );
+    assert_eq!(secured.keeper.text("/solr/conf.json"), "rotated by hand");
+    assert_eq!(secured.acl("/solr/conf.json"), "keeper:cdrwa v3");
 }

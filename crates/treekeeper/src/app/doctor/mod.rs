@@ -88,13 +88,11 @@ pub fn repository(
         roots.extend(defined.map(|root| ZnodePath::root().join(root)));
         roots.extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
         if !settings.encrypted.is_empty() {
-            let desired = source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?;
-            sealed = desired.as_ref().and_then(not_decrypted);
+            sealed = not_decrypted(source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?);
         }
-        let read = (files.len(), settings.mounts.len());
-        Ok((revision, took, read, errors.len()))
+        Ok((revision, took, (files.len(), settings.mounts.len()), errors.len()))
     });
-    let repository = match looked {
+    let repository = sealed.unwrap_or_else(|| match looked {
         Err(problem) => finding_of("repository", &problem),
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",
@@ -122,13 +120,13 @@ pub fn repository(
                 }
             ),
         ),
-    };
-    let repository = sealed.unwrap_or(repository);
+    });
     (vec![git, repository], roots)
 }
 
 /// Returns a warning if this machine cannot decrypt a file: it can review commits, but not sync them.
-fn not_decrypted(desired: &DesiredTree) -> Option<Finding> {
+fn not_decrypted(desired: Option<DesiredTree>) -> Option<Finding> {
+    let desired = desired?;
     let (file, why) = desired
         .encrypted
         .values()

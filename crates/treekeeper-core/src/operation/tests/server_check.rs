@@ -166,7 +166,7 @@ fn what_the_server_would_refuse_is_reported_with_its_place() {
     ");
     insta::assert_snapshot!(reported(OpFault::InvalidAcl), @"
     the server would refuse it: deleting /a/z: the server rejects the ACL
-    hint: check `acl` in [auth]: the server does not recognize one of its schemes or ids
+    hint: check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes or ids
     invalid-acl
     ");
     insta::assert_snapshot!(reported(OpFault::Other("it has a headache".to_owned())), @"

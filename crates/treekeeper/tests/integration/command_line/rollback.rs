@@ -93,6 +93,7 @@ fn the_history_shows_every_deployment_newest_first() {
     assert_eq!(reported["schema"], 2);
     assert_snapshot!(scene.words(&format!("{newest:#}")), @r#"
     {
+      "acls": 0,
       "at": "TIME",
       "by": "MACHINE",
       "changed": 1,

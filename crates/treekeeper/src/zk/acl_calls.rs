@@ -121,9 +121,10 @@ pub async fn survey(session: &Session, scope: Scope) -> Result<Survey, ZkError> 
 
 /// Returns the identities of this session as an ACL names them; `None` if the server is too old to say.
 async fn identities(session: &Session) -> Result<Option<Vec<Identity>>, ZkError> {
+    // A server that does not know the request may just close the connection, so it is not repeated until the deadline.
     let ask = async || match session.client.who_am_i().await {
-        Err(Error::Server(ErrorCode::Unimplemented)) => Ok(None),
-        answer => answer.map(Some),
+        Err(error) if error.is_interrupted() => Ok(session.client.who_am_i().await.ok()),
+        answer => Ok(answer.ok()),
     };
     let Some(named) = session.repeat("asking for our identity at", "/", ask).await? else {
         let is_known = session.own_identity.is_some() || !session.is_authenticated;

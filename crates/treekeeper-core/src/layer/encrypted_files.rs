@@ -15,7 +15,7 @@ pub struct EncryptedFiles {
     pub files: Vec<FilePattern>,
     /// The name of a `[decrypt.NAME]` section.
     pub with: String,
-    /// What is dropped from the end of a file's name.
+    /// The suffix to remove from file names.
     pub suffix: String,
     /// The directory of the settings file, named as the files are.
     pub beside: String,

@@ -25,10 +25,10 @@ const LETTERS: [(char, i32); 5] = [
     ('w', WRITE),
     ('a', ADMIN),
 ];
-/// What a server shows in place of a digest's hash to a client without ADMIN.
+/// The placeholder that replaces a digest's hash for clients without ADMIN.
 const MASKED_HASH: &str = ":x";
 
-/// Who an entry is for.
+/// The scheme and id of an ACL entry.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
     pub scheme: String,
@@ -84,7 +84,7 @@ impl Identity {
     /// Parses `SCHEME:ID`.
     ///
     /// # Errors
-    /// What is wrong, without the text: it may hold a password.
+    /// A description of the mistake. It does not quote the input, which may contain a password.
     pub fn parse(text: &str) -> Result<Identity, &'static str> {
         let parts = text.split_once(':');
         let parts = parts.filter(|(scheme, id)| !scheme.is_empty() && !id.is_empty());

@@ -34,7 +34,7 @@ pub enum AclMode {
     Enforce,
 }
 
-/// What the machine configuration says about ACLs.
+/// The ACL settings of the machine configuration.
 #[derive(Clone, Debug, Default)]
 pub struct AclPolicy {
     pub mode: AclMode,

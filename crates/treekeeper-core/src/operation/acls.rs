@@ -18,7 +18,7 @@ use crate::plan::{Plan, Wire};
 /// Znodes that a warning names.
 const NAMED_MAX: usize = 5;
 
-/// What the ACL rules need to know besides the managed tree.
+/// The session's identities and the unmanaged znodes that ACL rules may reach.
 #[derive(Clone, Debug)]
 pub struct Survey {
     /// The identities of this session; `None` if it has some that the server cannot name.
@@ -36,7 +36,7 @@ pub(super) struct AclLook {
     targets: Vec<Target>,
     /// For each target; `None` while it is being read.
     found: Vec<Option<FoundAcl>>,
-    /// What is read after the targets.
+    /// The other znodes whose ACLs are requested; their answers follow those of the targets.
     others: Vec<ZnodePath>,
     faults: Vec<AclFault>,
 }

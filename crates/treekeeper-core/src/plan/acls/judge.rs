@@ -18,7 +18,7 @@ pub enum Selection<'a> {
     Only(&'a BTreeSet<Mark>),
 }
 
-/// What the ACLs of a plan are judged by.
+/// The inputs for checking the ACLs of a plan.
 pub struct Judging<'a> {
     pub plan: &'a Plan,
     /// `None` for a restore.

@@ -15,6 +15,9 @@ use crate::model::{from_hex, hex, hmac};
 
 /// How every token begins, so that people and scanners recognise one.
 pub const PREFIX: &str = "tk_";
+/// Begins the optional last field of a token's line.
+const STAGES: &str = "stages=";
+
 /// The longest name of a holder.
 const NAME_BYTES_MAX: usize = 64;
 
@@ -38,9 +41,9 @@ const NAME_BYTES_MAX: usize = 64;
 pub enum Role {
     /// Read everything but secrets.
     Viewer,
-    /// Also sync, pause, stop and abort.
+    /// Also sync, pause, stop, abort and approve.
     Operator,
-    /// Also resume, roll back, unpin, and override refusals.
+    /// Also resume, roll back, unpin, promote, and override refusals.
     Admin,
 }
 
@@ -63,6 +66,10 @@ pub enum Action {
     Restore,
     /// Draining or removing a host, so that syncs no longer wait for it.
     Drain,
+    /// Approving a commit for a stage.
+    Approve,
+    /// Sending a commit to a stage past its gates.
+    Promote,
 }
 
 impl Action {
@@ -70,14 +77,15 @@ impl Action {
     pub fn role(self) -> Role {
         match self {
             Action::Read => Role::Viewer,
-            Action::Sync | Action::Pause | Action::Stop | Action::Abort => Role::Operator,
+            Action::Sync | Action::Pause | Action::Stop | Action::Abort | Action::Approve => Role::Operator,
             Action::Resume
             | Action::Rollback
             | Action::Unpin
             | Action::Force
             | Action::Heal
             | Action::Restore
-            | Action::Drain => Role::Admin,
+            | Action::Drain
+            | Action::Promote => Role::Admin,
         }
     }
 }
@@ -86,7 +94,50 @@ impl Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Holder {
     pub name: String,
+    /// The highest role that it has anywhere.
     pub role: Role,
+    /// The roles that it has, each with the stages that it is limited to; empty if `role` applies everywhere.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<(Role, Vec<String>)>,
+}
+
+impl Holder {
+    /// Returns a holder with these roles, each limited to its stages if it names any; `None` without a role.
+    pub fn new(name: String, mut limits: Vec<(Role, Vec<String>)>) -> Option<Holder> {
+        let role = limits.iter().map(|(role, _)| *role).max()?;
+        if limits.contains(&(role, Vec::new())) {
+            limits.clear();
+        }
+        Some(Holder { name, role, limits })
+    }
+
+    /// Returns the holder with the role that it has in a stage; `None` stands for a cluster without one.
+    ///
+    /// # Errors
+    /// It has no role there.
+    pub fn within(&self, stage: Option<&str>) -> Result<Holder, Denial> {
+        let applies = |stages: &[String]| stages.is_empty() || stages.iter().any(|it| Some(&it[..]) == stage);
+        let roles = self
+            .limits
+            .iter()
+            .filter(|(_, stages)| applies(stages))
+            .map(|(role, _)| *role);
+        match roles.max().or(self.limits.is_empty().then_some(self.role)) {
+            Some(role) => Ok(Holder {
+                name: self.name.clone(),
+                role,
+                limits: Vec::new(),
+            }),
+            None => Err(Denial::Stage {
+                name: self.name.clone(),
+                stages: self
+                    .limits
+                    .iter()
+                    .flat_map(|(_, stages)| stages.clone())
+                    .collect(),
+            }),
+        }
+    }
 }
 
 /// Why somebody may not do something.
@@ -98,6 +149,9 @@ pub enum Denial {
     /// It is known who it is, and that is not enough.
     #[error("{name} has the role {}, and this action requires {}", has.into_str(), needs.into_str())]
     Role { name: String, has: Role, needs: Role },
+    /// It has a role only in other stages.
+    #[error("{name} has access only to these stages: {}", stages.join(", "))]
+    Stage { name: String, stages: Vec<String> },
 }
 
 /// Decides whether `holder` may do something; `None` is somebody without a token.
@@ -169,10 +223,18 @@ impl NewToken {
         check_name(&holder.name)?;
         let token = format!("{PREFIX}{}", hex(&random));
         let hash = hex(&TokenHash::of(&token).0);
-        Ok(NewToken {
-            line: format!("{} {} {hash}", holder.name, holder.role.into_str()),
-            token,
-        })
+        let stages = holder
+            .limits
+            .first()
+            .map(|(_, stages)| format!(" {STAGES}{}", stages.join(",")));
+        let line = format!(
+            "{} {} {hash}{}",
+            holder.name,
+            holder.role.into_str(),
+            stages.unwrap_or_default()
+        );
+        entry(&line).map_err(|_| Fault::Stages)?;
+        Ok(NewToken { line, token })
     }
 }
 
@@ -186,6 +248,8 @@ pub enum Fault {
          {NAME_BYTES_MAX} of them"
     )]
     Name,
+    #[error("expected stage names separated by commas, as in `stages=dev,test`")]
+    Stages,
     #[error("the role must be viewer, operator or admin")]
     Role,
     #[error("the third field is not a hexadecimal SHA-256 hash")]
@@ -261,23 +325,40 @@ impl Tokens {
 
 fn entry(line: &str) -> Result<(TokenHash, Holder), Fault> {
     let fields: Vec<&str> = line.split_whitespace().collect();
-    let [name, role, hash] = fields[..] else {
-        return Err(Fault::Fields);
+    let (name, role, hash, stages) = match fields[..] {
+        [name, role, hash] => (name, role, hash, Vec::new()),
+        [name, role, hash, stages] if stages.starts_with(STAGES) => (
+            name,
+            role,
+            hash,
+            stages[STAGES.len()..].split(',').map(str::to_owned).collect(),
+        ),
+        _ => return Err(Fault::Fields),
     };
+    if !stages.iter().all(|stage| is_fleet_name(stage)) {
+        return Err(Fault::Stages);
+    }
     check_name(name)?;
     let role = Role::VARIANTS
         .iter()
         .copied()
         .find(|known| known.into_str() == role);
-    let holder = Holder {
-        name: name.to_owned(),
-        role: role.ok_or(Fault::Role)?,
-    };
+    let holder = role
+        .and_then(|role| Holder::new(name.to_owned(), vec![(role, stages)]))
+        .ok_or(Fault::Role)?;
     match TokenHash::parse(hash) {
         Some(hash) => Ok((hash, holder)),
         None if hash.starts_with(PREFIX) => Err(Fault::Token),
         None => Err(Fault::Hash),
     }
+}
+
+/// Returns whether a text can name a stage or a cluster: it appears in URLs, labels and file names.
+pub fn is_fleet_name(name: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.len() <= NAME_BYTES_MAX
+        && name.bytes().all(is_plain)
 }
 
 /// Checks a name: it is shown wherever its holder does something, and must not look like a token.
@@ -297,7 +378,8 @@ mod tests {
 
     fn holder(name: &str, role: Role) -> Holder {
         let name = name.to_owned();
-        Holder { name, role }
+        let limits = Vec::new();
+        Holder { name, role, limits }
     }
 
     fn made(name: &str, role: Role, random: u8) -> NewToken {

@@ -219,6 +219,12 @@ codes! {
     ACL_LOCKOUT = "TK1023";
     /// Anyone could read decrypted data.
     WORLD_READABLE = "TK1024";
+    /// The commit has failed in this cluster before.
+    FAILED_COMMIT = "TK1025";
+    /// The cluster's stage may not deploy the commit yet.
+    PROMOTION = "TK1026";
+    /// A watched deployment has failed.
+    DEPLOYMENT_FAILED = "TK1027";
     /// Whether it was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

@@ -3,6 +3,7 @@
 //! A gate never waits and never looks anything up: it judges one reading of the cluster.
 //! It returns every reason, not the first, so that an operator sees the complete list at once.
 
+mod admission;
 mod hosts;
 
 use jiff::Timestamp;
@@ -17,6 +18,7 @@ use crate::model::{ClusterVersion, DataVersion, Grants, Intent, Revision, ZnodeP
 use crate::plan::acls::AclFault;
 use crate::plan::{Nested, OverBudget, Unnamed};
 
+pub use admission::{Admission, Withheld};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 
 /// How the commit to deploy relates to the deployed one.
@@ -146,6 +148,9 @@ pub enum Blocker {
     /// ACLs are refused; so many more znodes have a fault of the same kind.
     #[error("{fault}{}", likewise(*more))]
     Acl { fault: AclFault, more: usize },
+    /// The commit has failed here before, or its stage may not deploy it yet.
+    #[error("{}", _0.why)]
+    Withheld(Withheld),
     /// A command of `[[before_sync]]` did not succeed.
     #[error("the [[before_sync]] command {program} {how}")]
     Vetoed {
@@ -217,6 +222,8 @@ impl Blocker {
             Blocker::NoBackup { .. } => Code::NO_BACKUP,
             Blocker::Acl { fault, .. } => fault.code(),
             Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
+            Blocker::Withheld(Withheld { has_failed: true, .. }) => Code::FAILED_COMMIT,
+            Blocker::Withheld(_) => Code::PROMOTION,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
@@ -254,6 +261,8 @@ impl Blocker {
             Blocker::NoBackup { .. } => Lift::Backup,
             Blocker::Acl { fault, .. } => fault.lift(),
             Blocker::Vetoed { .. } => Lift::Veto,
+            Blocker::Withheld(Withheld { has_failed: true, .. }) => Lift::FailedCommit,
+            Blocker::Withheld(_) => Lift::Promotion,
         }
         .into()
     }
@@ -414,6 +423,16 @@ pub fn protections(configured: &[Glob], repository: &[Glob], reading: &ClusterRe
         by(&remembered, ProtectedBy::Cluster),
     ]
     .concat()
+}
+
+/// Returns whether `/hosts` names the deployed commit, and every host that a sync waits for runs it.
+pub fn has_converged(reading: &ClusterReading, rules: &HostRules, now: Timestamp) -> bool {
+    let version = reading
+        .version()
+        .ok()
+        .filter(|it| it.revision().is_some() && it.revision() == reading.deployed());
+    version.is_some_and(|it| hosts::lagging(reading, rules, &it).next().is_none())
+        && rules.absences(reading, now).is_empty()
 }
 
 /// Returns the hosts that are not at the version of `/hosts`, or not there, unless the version is False or `--force` was

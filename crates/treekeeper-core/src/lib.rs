@@ -20,6 +20,7 @@ pub mod model;
 pub mod notification;
 pub mod operation;
 pub mod plan;
+pub mod promotion;
 pub mod reconciler;
 pub mod report;
 pub mod snapshot;

@@ -16,6 +16,7 @@ pub mod git;
 pub mod print;
 pub mod process;
 pub mod programme;
+pub mod promotion;
 pub mod protocol;
 pub mod random;
 pub mod repository;

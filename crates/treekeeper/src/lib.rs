@@ -10,6 +10,8 @@ pub mod app;
 pub mod cli;
 #[cfg(feature = "serve")]
 pub mod controller;
+#[cfg(feature = "serve")]
+pub mod daemon;
 pub mod engine;
 pub mod git;
 pub mod http;

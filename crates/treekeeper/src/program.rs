@@ -54,7 +54,21 @@ pub async fn run_keeping_output(
     input: &[u8],
     timeout: Duration,
 ) -> Result<(), ProgramError> {
-    run_with(words, input, timeout, Output::WithErrors)
+    run_with(words, input, timeout, Output::WithErrors(&[]))
+        .await
+        .map(drop)
+}
+
+/// Runs a program like [`run_keeping_output`], without input and with these variables set.
+///
+/// # Errors
+/// See [`run`].
+pub async fn check(
+    words: &[String],
+    variables: &[(&str, &str)],
+    timeout: Duration,
+) -> Result<(), ProgramError> {
+    run_with(words, b"", timeout, Output::WithErrors(variables))
         .await
         .map(drop)
 }
@@ -76,7 +90,8 @@ pub async fn filter(
 #[derive(Clone, Copy)]
 enum Output<'a> {
     Dropped,
-    WithErrors,
+    /// It also gets these variables.
+    WithErrors(&'a [(&'a str, &'a str)]),
     Returned {
         variables: &'a [String],
         bytes_max: usize,
@@ -94,7 +109,7 @@ async fn run_with(
     };
     let (variables, bytes_max) = match output {
         Output::Returned { variables, bytes_max } => (variables, bytes_max),
-        Output::Dropped | Output::WithErrors => (&[][..], 0),
+        Output::Dropped | Output::WithErrors(_) => (&[][..], 0),
     };
     let passed = PASSED.into_iter().chain(variables.iter().map(String::as_str));
     let passed = passed.filter_map(|name| Some((name, std::env::var_os(name)?)));
@@ -102,13 +117,22 @@ async fn run_with(
     let errors = ChildStderr::from_std(OwnedFd::from(errors).into()).map_err(ProgramError::NotStarted)?;
     let stdout = match output {
         Output::Dropped => Stdio::null(),
-        Output::WithErrors => stderr.try_clone().map_err(ProgramError::NotStarted)?.into(),
+        Output::WithErrors(_) => stderr.try_clone().map_err(ProgramError::NotStarted)?.into(),
         Output::Returned { .. } => Stdio::piped(),
     };
     let mut child = Command::new(program)
         .args(arguments)
         .env_clear()
         .envs(passed)
+        .envs(
+            if let Output::WithErrors(set) = output {
+                set
+            } else {
+                &[]
+            }
+            .iter()
+            .copied(),
+        )
         .process_group(0)
         .kill_on_drop(true)
         .stdin(Stdio::piped())

@@ -29,6 +29,8 @@ pub struct Rule {
     /// A list claim matches if it contains the value. A name with dots also matches nested objects.
     pub claims: BTreeMap<String, String>,
     pub role: Role,
+    /// The stages that the role is limited to; empty for all clusters.
+    pub stages: Vec<String>,
 }
 
 impl Rule {
@@ -65,13 +67,10 @@ impl Rule {
     }
 }
 
-/// Returns the highest role that a rule grants.
-pub fn role(rules: &[Rule], claims: &Claims) -> Option<Role> {
-    rules
-        .iter()
-        .filter(|rule| rule.matches(claims))
-        .map(|rule| rule.role)
-        .max()
+/// Returns the roles that the rules grant, each with its stages.
+pub fn roles(rules: &[Rule], claims: &Claims) -> Vec<(Role, Vec<String>)> {
+    let matching = rules.iter().filter(|rule| rule.matches(claims));
+    matching.map(|rule| (rule.role, rule.stages.clone())).collect()
 }
 
 /// Returns the name for the audit log; safe to print.
@@ -129,6 +128,7 @@ mod tests {
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                 .collect(),
             role,
+            stages: Vec::new(),
         }
     }
 
@@ -145,7 +145,7 @@ mod tests {
                 .unwrap()
                 .clone();
             claims.extend(more.as_object().unwrap().clone());
-            role(&rules, &claims)
+            roles(&rules, &claims).into_iter().map(|(role, _)| role).max()
         };
         assert_eq!(granted(json!({"groups": "ops"})), Some(Role::Operator));
         assert_eq!(

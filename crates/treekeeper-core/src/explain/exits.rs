@@ -11,7 +11,7 @@ pub struct ExitMeaning {
 }
 
 /// All exit codes, in order.
-pub const EXITS: [ExitMeaning; 12] = [
+pub const EXITS: [ExitMeaning; 13] = [
     of(0, "success, or in sync"),
     of(1, "error"),
     of(2, "differences were found"),
@@ -21,6 +21,7 @@ pub const EXITS: [ExitMeaning; 12] = [
     of(6, "another client holds the cluster lock"),
     of(7, "the plan is stale"),
     of(8, "the outcome is unknown"),
+    of(9, "the deployment failed on a host or in its health check"),
     of(64, "usage error"),
     of(130, "interrupted by SIGINT (Ctrl-C)"),
     of(143, "terminated by SIGTERM"),

@@ -236,6 +236,21 @@ impl ClusterReading {
         note.is_of(self.hosts_node.as_ref()?).then_some(note)
     }
 
+    /// Returns whether a host has raised the current ALL STOP because this commit failed on it.
+    pub fn is_stopped_by_failure_of(&self, commit: &Revision) -> bool {
+        let note = self.stop_note().filter(|note| note.is_failure);
+        note.is_some_and(|note| note.replaced == Some(format!("\"{commit}\"")))
+    }
+
+    /// Returns the newest commit that was synced; under `bump = "tree"` it can be newer than the deployed one.
+    pub fn current(&self) -> Option<Revision> {
+        let seen = self
+            .state
+            .state()
+            .and_then(|state| state.seen.clone().filter(|seen| state.has_seen(seen)));
+        seen.or_else(|| self.deployed())
+    }
+
     /// Returns the commit that the cluster runs: the state's, else the one that `/hosts` names, else the one that it
     /// named before batches were begun.
     pub fn deployed(&self) -> Option<Revision> {

@@ -66,6 +66,10 @@ pub enum Lift {
     Backup,
     /// A command of `[[before_sync]]`.
     Veto,
+    /// The commit has failed in this cluster.
+    FailedCommit,
+    /// The stage may not deploy the commit yet.
+    Promotion,
     /// An ACL rule names a principal that the machine does not know.
     Principal,
     /// An ACL rule does what only the machine's scope allows.

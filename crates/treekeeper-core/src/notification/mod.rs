@@ -58,6 +58,12 @@ pub enum Event {
     Stalled,
     /// Git has not answered for a quarter of an hour.
     GitStale,
+    /// A deployment has failed its health check, or on a host.
+    DeploymentFailed,
+    /// The cluster has been rolled back from a failed deployment.
+    RolledBack,
+    /// A commit is waiting for an approval.
+    ApprovalRequired,
 }
 
 /// The longest text of a message, in characters.

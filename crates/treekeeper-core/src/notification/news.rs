@@ -6,8 +6,10 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::{Event, TEXT_MAX, shown};
-use crate::model::{listed, short_version};
+use crate::code::Code;
+use crate::model::{Revision, listed, short_version};
 use crate::operation::Timestamp;
+use crate::promotion::VerdictState;
 use crate::report::daemon::{Condition, DaemonReport};
 use crate::report::drift::Drift;
 
@@ -42,6 +44,11 @@ pub(super) struct Said {
     lasting: BTreeSet<Event>,
     /// Hosts that report an error.
     failing: BTreeSet<String>,
+    /// The start of the last watch that failed, and whether its rollback was reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed: Option<(Timestamp, bool)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unapproved: Option<Revision>,
 }
 
 impl Said {
@@ -72,6 +79,9 @@ impl Said {
                 _ => {}
             }
         }
+        for (event, text, commit) in self.of_promotion(report) {
+            say(event, &text, &Some(commit.to_string()));
+        }
         if report.commit.is_some() && self.commit != report.commit {
             self.commit.clone_from(&report.commit);
             self.refused = None;
@@ -94,6 +104,43 @@ impl Said {
         }
         if let Some(text) = self.failing(report) {
             say(Event::HostFailed, &text, &report.commit);
+        }
+        news
+    }
+
+    /// Returns the news of verdicts and approvals, and remembers them.
+    fn of_promotion<'a>(&mut self, report: &'a DaemonReport) -> Vec<(Event, String, &'a Revision)> {
+        let mut news = Vec::new();
+        // While the response runs, it is not known yet what to report.
+        if let Some(verdict) = report
+            .verdict
+            .as_ref()
+            .filter(|it| it.state == VerdictState::Failed && !it.is_responding())
+        {
+            let failed = (verdict.since, verdict.rolled_back_to.is_some());
+            let before = self.failed.replace(failed);
+            if before.is_none_or(|(since, _)| since != verdict.since) {
+                news.push((Event::DeploymentFailed, verdict.sentence() + ".", &verdict.commit));
+            }
+            if let Some(to) = verdict.rolled_back_to.as_ref().filter(|_| before != Some(failed)) {
+                news.push((
+                    Event::RolledBack,
+                    format!("Rolled back from {:.12} to {to:.12}.", verdict.commit),
+                    &verdict.commit,
+                ));
+            }
+        }
+        if let Some(commit) = report
+            .unapproved
+            .as_ref()
+            .filter(|_| self.unapproved != report.unapproved)
+        {
+            self.unapproved = Some(commit.clone());
+            news.push((
+                Event::ApprovalRequired,
+                format!("{commit:.12} is waiting for an approval."),
+                commit,
+            ));
         }
         news
     }
@@ -126,7 +173,11 @@ fn lasting(report: &DaemonReport, now: Timestamp) -> [(Event, Option<bool>, Stri
         listed(&report.contested, NAMED_MAX)
     );
     let stalled = match report.state {
-        Condition::Stopped | Condition::Paused | Condition::Applying | Condition::Blocked => None,
+        Condition::Stopped
+        | Condition::Paused
+        | Condition::Applying
+        | Condition::Unhealthy
+        | Condition::Blocked => None,
         Condition::Unknown => Some(report.is_stalled),
         state => Some(state == Condition::Stalled),
     };
@@ -148,7 +199,10 @@ fn lasting(report: &DaemonReport, now: Timestamp) -> [(Event, Option<bool>, Stri
 
 /// Returns the refused commit and why; `None` if only hosts are waited for.
 fn refusal(report: &DaemonReport) -> Option<(String, Vec<String>)> {
-    let is_refused = report.state == Condition::Blocked && !report.waits_for_hosts;
+    // A failed commit has an event of its own.
+    let is_refused = report.state == Condition::Blocked
+        && !report.waits_for_hosts
+        && report.codes != [Code::FAILED_COMMIT];
     let target = report.target.clone().filter(|_| is_refused)?;
     let codes = report.codes.iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::news::short;
 use super::shown;
+use crate::promotion::VerdictState;
 use crate::report::daemon::{Condition, DaemonReport};
 
 /// The longest text that every forge takes, in characters; three dots may follow.
@@ -52,11 +53,15 @@ pub(super) fn statuses(
     report: &DaemonReport,
     until: Until,
 ) -> Vec<CommitStatus> {
-    // A success is the last word: what becomes of hosts later says nothing of the commit.
+    // Only a failed watch overrides a success: what becomes of hosts later says nothing of the commit.
+    let has_failed = report
+        .verdict
+        .as_ref()
+        .is_some_and(|it| it.state == VerdictState::Failed);
     let is_known = |status: &CommitStatus| {
         let same = last.as_ref().filter(|last| last.commit == status.commit);
         same.is_some_and(|last| {
-            last.progress == Progress::Success
+            (last.progress == Progress::Success && !has_failed)
                 || (last.progress, &last.text) == (status.progress, &status.text)
         })
     };
@@ -82,11 +87,19 @@ fn status(report: &DaemonReport, until: Until) -> Option<CommitStatus> {
     let is_deployed = report.commit.as_ref() == Some(&commit);
     let is_held = matches!(report.state, Condition::Stopped | Condition::Paused);
     let reason = report.blockers.first().unwrap_or(&report.sentence);
+    let verdict = report.verdict.as_ref().filter(|it| it.commit.as_str() == commit);
+    let (state, verdict) = verdict.map(|it| (it.state, it.sentence())).unzip();
     let (progress, text) = match is_deployed {
+        _ if state == Some(VerdictState::Failed) => {
+            (Progress::Failure, verdict.as_deref().unwrap_or_default())
+        }
         true if until == Until::Applied => (Progress::Success, "Deployed."),
         true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
         true if report.hosts.iter().any(|host| host.behind) => {
             (Progress::Pending, "Deployed; hosts are converging.")
+        }
+        true if state == Some(VerdictState::Watching) => {
+            (Progress::Pending, "Deployed; its health is being watched.")
         }
         true if report.hosts.is_empty() => (Progress::Success, "Deployed."),
         true => (Progress::Success, "Deployed to all hosts."),

@@ -16,6 +16,8 @@ impl Operation {
         let policy = &mut options.policy;
         // A rollback goes to its commit whatever history says.
         policy.grants.rewind |= policy.intent == Intent::Rollback;
+        // An automatic rollback waits for no host; `begin` decides whether it lifts a stop.
+        policy.grants.force |= options.admission.undoes.is_some();
         options.rules.layers = Layers::of_path(&options.path);
         Operation::new(Goal::Sync, options, context)
     }

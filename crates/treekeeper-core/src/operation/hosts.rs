@@ -17,7 +17,13 @@ impl Operation {
     /// Asks the gates that need no tree.
     pub(super) fn judge(&self) -> Vec<Blocker> {
         let (policy, rules) = (&self.options.policy, &self.context.hosts);
-        gate::blockers(&self.cluster, self.target(), policy, rules, self.clock.now)
+        let mut blockers = gate::blockers(&self.cluster, self.target(), policy, rules, self.clock.now);
+        let withheld = self
+            .options
+            .admission
+            .refusal(&self.cluster, self.target(), policy.intent);
+        blockers.splice(..0, withheld.map(Blocker::Withheld));
+        blockers
     }
 
     /// Notes since when hosts are missing, if no sync has missed them before: their agents can't.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{BackupRules, Hook};
-use crate::gate::{HostRules, Policy};
+use crate::gate::{Admission, HostRules, Policy};
 use crate::layer::{Graft, Rules};
 use crate::model::acl_rules::AclPolicy;
 use crate::model::backup::Original;
@@ -42,6 +42,7 @@ pub struct SyncOptions {
     pub rules: Rules,
     /// Whether an earlier command from here saw a state: if there is none now, it was removed.
     pub was_synced: bool,
+    pub admission: Admission,
 }
 
 impl SyncOptions {

@@ -34,7 +34,13 @@ impl Operation {
                 .notes
                 .push(format!("skipped {odd} invalid znode names in {ROOTS_PATH}"));
         }
-        if cluster.version() == Ok(ClusterVersion::Stop) && cluster.hosts_node.is_some() {
+        let undoes_its_cause = || {
+            cluster
+                .deployed()
+                .is_some_and(|it| cluster.is_stopped_by_failure_of(&it))
+        };
+        let may_lift = self.options.admission.undoes.is_none() || undoes_its_cause();
+        if cluster.version() == Ok(ClusterVersion::Stop) && may_lift {
             self.stop_seen = cluster.hosts_node.as_ref().map(|node| node.data_version);
         }
         self.cluster = cluster;

@@ -357,7 +357,8 @@ impl Operation {
     /// Pins the cluster at the commit that is rolled back to; an existing pin there keeps its author.
     fn pin(&self, state: &mut ClusterState, now: Timestamp) {
         let revision = &self.target().revision;
-        if self.options.policy.intent != Intent::Rollback || is_pinned_at(state, revision) {
+        let is_automatic = self.options.admission.undoes.is_some();
+        if self.options.policy.intent != Intent::Rollback || is_automatic || is_pinned_at(state, revision) {
             return;
         }
         state.pinned = Some(Pin {

@@ -80,6 +80,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         Blocker::NotConverged { .. }
         | Blocker::Absent(_)
         | Blocker::Acl { .. }
+        | Blocker::Withheld(_)
         | Blocker::Drift(_)
         | Blocker::NoBackup { .. }
         | Blocker::History { .. }

@@ -13,9 +13,10 @@ use super::reply::SCHEMA;
 use super::status::{Health, HostReport, StatusReport};
 use super::times::Times;
 use crate::code::Code;
-use crate::model::ClusterVersion;
 use crate::model::order::Hold;
 use crate::model::pauses::Pause;
+use crate::model::{ClusterVersion, Revision};
+use crate::promotion::Verdict;
 
 /// The state of a cluster: the first of these that holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr, VariantArray)]
@@ -28,6 +29,8 @@ pub enum Condition {
     Paused,
     /// A sync has batches left.
     Applying,
+    /// The deployed commit has failed its health check, or on a host.
+    Unhealthy,
     /// The newest commit can't be deployed until something else changes.
     Blocked,
     /// Nothing has succeeded for ten minutes.
@@ -99,6 +102,12 @@ pub struct DaemonReport {
     pub holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
     pub failed_deploy: Option<FailedDeployReport>,
+    /// The verdict on the newest deployment, if health checks or stages are configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<Verdict>,
+    /// The commit that the cluster's stage needs an approval for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unapproved: Option<Revision>,
     /// Current failures other than those of a deployment, such as a failing fetch.
     pub problems: Vec<String>,
     /// The work in progress, once it has run for five seconds.
@@ -149,6 +158,8 @@ impl DaemonReport {
                 .iter()
                 .flat_map(|cluster| HoldReport::all(&cluster.cluster, &known.pauses))
                 .collect(),
+            verdict: cluster.as_ref().and_then(|cluster| cluster.verdict.clone()),
+            unapproved: known.unapproved.clone(),
             problems: problems(known),
             busy: known.busy.clone(),
             is_stopped: cluster.as_ref().is_some_and(|cluster| cluster.stopped),
@@ -200,6 +211,7 @@ fn condition(known: &Known) -> Condition {
         Condition::Stopped => cluster.is_some_and(|cluster| cluster.stopped),
         Condition::Paused => cluster.is_some_and(|cluster| cluster.paused) || held(known).is_some(),
         Condition::Applying => cluster.is_some_and(StatusReport::is_applying),
+        Condition::Unhealthy => cluster.and_then(StatusReport::failure).is_some(),
         Condition::Blocked => known.is_blocked(),
         Condition::Stalled => known.is_stalled,
         Condition::Pending => cluster.is_some_and(|cluster| target.is_some() && target != cluster.commit),
@@ -248,7 +260,10 @@ fn problems(known: &Known) -> Vec<String> {
             }
             _ => None,
         });
-    [git, heal, compared].into_iter().flatten().collect()
+    [git, heal, compared, known.watch_failure.clone()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// Returns the pause that holds new commits.
@@ -289,6 +304,10 @@ fn sentence(known: &Known, state: Condition) -> String {
         {
             format!("{} Newer commits may be missing: {reason}.", cluster.status)
         }
+        (Condition::Unhealthy, Some(cluster), _) => format!(
+            "{}.",
+            cluster.failure().map(Verdict::sentence).unwrap_or_default()
+        ),
         (Condition::Blocked, _, Some(reason)) => format!("{target} is not deployed: {reason}."),
         (Condition::Stalled, _, Some(reason)) => {
             format!("No successful reconciliation for ten minutes: {reason}.")

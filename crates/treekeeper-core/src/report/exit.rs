@@ -23,6 +23,8 @@ pub enum Exit {
     Stale = 7,
     /// The outcome is unknown.
     Unknown = 8,
+    /// A deployment that was waited for has failed.
+    Unhealthy = 9,
     Usage = 64,
     /// Ended by SIGINT, as shells report it.
     Interrupted = 130,
@@ -42,6 +44,7 @@ impl Exit {
             Exit::LockHeld,
             Exit::Stale,
             Exit::Unknown,
+            Exit::Unhealthy,
             Exit::Usage,
         ];
         known

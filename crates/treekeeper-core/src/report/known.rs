@@ -7,6 +7,7 @@ use super::ending::Ending;
 use super::reply::OutcomeWord;
 use super::status::StatusReport;
 use crate::code::Code;
+use crate::model::Revision;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::Pause;
 
@@ -33,6 +34,10 @@ pub struct Known {
     pub contested: Vec<String>,
     /// Why the last heal was refused or failed.
     pub heal_failure: Option<String>,
+    /// Why the verdicts cannot be read or written.
+    pub watch_failure: Option<String>,
+    /// The commit that the cluster's stage needs an approval for.
+    pub unapproved: Option<Revision>,
     /// Why the cluster can't be read now.
     pub away: Option<String>,
     /// Whether another replica leads.
@@ -105,7 +110,7 @@ impl Known {
     }
 
     /// Returns the last look if it was not a success and its reasons still hold, as far as the cluster shows that.
-    pub(super) fn obstacle(&self) -> Option<&Ending> {
+    pub fn obstacle(&self) -> Option<&Ending> {
         let look = self.look.as_ref().filter(|look| !look.reasons.is_empty())?;
         let Some((cluster, _)) = &self.cluster else {
             return Some(look);

@@ -85,6 +85,13 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
     out
 }
 
+/// Returns the comment for a plan that could not be started.
+pub(super) fn without_plan(failure: &Failure) -> String {
+    let mut out = String::new();
+    failed("There is no plan.", failure, Command::Plan, &mut out);
+    out
+}
+
 fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &mut String) {
     let what = format!("Found {} in the files.", counted(found.len(), "error"));
     out.push_str(&format!("**{what}**\n"));
@@ -221,7 +228,7 @@ fn failed(title: &str, failure: &Failure, command: Command, out: &mut String) {
 }
 
 /// Returns a code span that holds a name, whatever is in it.
-fn code(text: &str) -> String {
+pub(super) fn code(text: &str) -> String {
     span(&escaped(text))
 }
 

@@ -11,7 +11,7 @@ use crate::model::{HashKey, ZnodePath};
 use crate::operation::{Failure, Outcome, Receipt};
 use crate::plan::display::{Colour, change_lines, rest_lines, summary, write_plan};
 use crate::plan::json::{About, write_plan_with};
-use crate::plan::{DisplayOptions, Origin, Plan, Secrets};
+use crate::plan::{Change, DisplayOptions, Origin, Plan, Secrets};
 
 /// What a plan is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,6 +147,25 @@ impl MaskedPlan {
             PlanKind::Done => write_plan(out, &self.plan, &[], &self.options()),
             PlanKind::Pending | PlanKind::Drift => write_plain(out, &self.receipt, &self.view(None)),
         }
+    }
+
+    /// Returns it as a pull request comment.
+    pub fn markdown(&self) -> String {
+        super::markdown::comment(&self.receipt, &self.view(None))
+    }
+
+    /// Returns whether another cluster's plan makes the same changes, and would be blocked for the same reasons.
+    pub fn is_like(&self, other: &MaskedPlan) -> bool {
+        let is_same = |pair: (&Change, &Change)| match pair {
+            (Change::Set { old, .. }, Change::Set { old: other, .. }) if old != other => false,
+            (one, other) => {
+                (one.path(), one.action(), one.data()) == (other.path(), other.action(), other.data())
+            }
+        };
+        let rest = |it: &MaskedPlan| (it.ending().reasons, it.ending().commit, it.rest_lines());
+        self.plan.changes.len() == other.plan.changes.len()
+            && self.plan.changes.iter().zip(&other.plan.changes).all(is_same)
+            && rest(self) == rest(other)
     }
 
     fn view(&self, items_max: Option<usize>) -> PlanView<'_> {

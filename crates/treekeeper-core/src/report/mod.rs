@@ -22,6 +22,8 @@ pub mod exit;
 pub mod exposure;
 pub mod files;
 pub mod findings;
+pub mod fleet;
+pub mod fleet_plan;
 pub mod history;
 pub mod hosts;
 pub mod interventions;

@@ -12,6 +12,7 @@ use super::status::Health;
 use crate::code::Code;
 use crate::model::pauses::Pause;
 use crate::model::{listed, printable, short_version};
+use crate::promotion::{HostsState, Verdict};
 
 /// A published state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -31,6 +32,8 @@ pub struct Published {
     missing: Vec<MissingHost>,
     holds: Option<Vec<HoldReport>>,
     failed_deploy: Option<FailedDeployReport>,
+    /// The verdict on the newest deployment.
+    pub verdict: Option<Verdict>,
     contested: Vec<String>,
     problems: Vec<String>,
     busy: Option<Busy>,
@@ -127,6 +130,11 @@ impl Published {
     pub fn text(&self) -> String {
         let mut lines = vec![self.sentence.clone(), row("state", &self.state)];
         lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
+        lines.extend(
+            self.verdict
+                .iter()
+                .map(|verdict| row("health", &verdict.sentence())),
+        );
         lines.extend(self.version.as_ref().map(|version| row("version", version)));
         lines.extend(
             self.commit
@@ -188,6 +196,21 @@ impl Published {
         }
         let plain = |line: &String| printable(line).into_owned() + "\n";
         lines.iter().map(plain).collect()
+    }
+
+    /// Returns how far the hosts are with a commit; `None` while the daemon reports another one.
+    pub fn hosts_at(&self, commit: &str) -> Option<HostsState> {
+        let is_there = self.commit.as_deref() == Some(commit)
+            || (self.target.as_deref() == Some(commit)
+                && self.blockers.is_empty()
+                && self.state != "pending");
+        is_there.then(|| match &self.failed_deploy {
+            Some(_) if self.state == "stopped" => HostsState::Failed(printable(&self.sentence).into_owned()),
+            _ if self.version != self.commit || self.hosts.iter().any(|host| host.behind) => {
+                HostsState::Converging
+            }
+            _ => HostsState::Converged,
+        })
     }
 
     /// Returns the worst that holds of the cluster.

@@ -22,6 +22,7 @@ use crate::model::lock_queue::{Contender, Queue};
 use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::Counts;
+use crate::promotion::{Verdict, VerdictState};
 
 /// The state of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -44,6 +45,9 @@ pub struct StatusReport {
     pub holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
     pub failed_deploy: Option<FailedDeployReport>,
+    /// The verdict on the newest deployment, if health checks or stages are configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<Verdict>,
     /// Treekeeper's own node, if it can be read.
     pub state: Option<ClusterState>,
     /// Top-level znodes that no file defines any more.
@@ -149,6 +153,7 @@ impl StatusReport {
             paused: version == Ok(ClusterVersion::Paused),
             pauses: Vec::new(),
             holds: HoldReport::all(cluster, &[]),
+            verdict: None,
             failed_deploy: FailedDeploy::of(cluster).map(|failed| FailedDeployReport::of(&failed, None)),
             state: cluster.state.state().cloned(),
             orphans: cluster
@@ -217,6 +222,15 @@ impl StatusReport {
         self.cluster.hosts_node.as_ref()?.zxid
     }
 
+    /// Returns the verdict on the cluster's commit if that has failed.
+    pub fn failure(&self) -> Option<&Verdict> {
+        let verdict = self
+            .verdict
+            .as_ref()
+            .filter(|it| it.state == VerdictState::Failed);
+        verdict.filter(|it| Some(&it.commit) == self.cluster.current().as_ref())
+    }
+
     /// Returns whether a sync has batches left.
     pub fn is_applying(&self) -> bool {
         self.cluster.state.is_applying()
@@ -236,7 +250,7 @@ impl StatusReport {
             _ if cluster.hosts_node.is_none() => Health::Differs,
             (ClusterVersion::Stop, _) => Health::Stopped,
             _ if self.hosts.iter().any(|host| host.behind) => Health::NotConverged,
-            _ if is_behind || self.files.is_some() => Health::Differs,
+            _ if is_behind || self.files.is_some() || self.failure().is_some() => Health::Differs,
             (_, Drift::Known(counts)) if *counts == Counts::default() && is_named => Health::Ok,
             (_, Drift::Known(_) | Drift::Unknown(NoDrift::Incomplete | NoDrift::NothingDeployed)) => {
                 Health::Differs
@@ -263,6 +277,11 @@ impl StatusReport {
         let cluster = &self.cluster;
         let mut lines = vec![self.status.clone()];
         lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
+        lines.extend(
+            self.verdict
+                .iter()
+                .map(|verdict| format!("health    {}", verdict.sentence())),
+        );
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
         {

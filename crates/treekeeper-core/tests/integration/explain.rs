@@ -253,6 +253,8 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::NoBackup { .. } => "no-backup",
         Blocker::Vetoed { .. } => "before-sync",
         Blocker::Acl { .. } => "acl-rule",
+        Blocker::Withheld(withheld) if withheld.has_failed => "failed-commit",
+        Blocker::Withheld(_) => "promotion",
     }
 }
 
@@ -271,6 +273,11 @@ fn every_refusal_is_explained_in_its_own_words() {
             znodes: 3,
             why: treekeeper_core::operation::Unsaved::TooLarge(1_000).to_string(),
         },
+        withheld(
+            "it failed here before: the health check responded with 503 Service Unavailable",
+            true,
+        ),
+        withheld("it has not passed stage dev", false),
         Blocker::Vetoed {
             program: "/usr/local/bin/check-plan".to_owned(),
             how: "failed with exit status: 1".to_owned(),
@@ -453,4 +460,13 @@ fn codes_and_names_are_found_as_people_type_them() {
     assert_eq!(names("converged"), ["not-converged"]);
     assert_eq!(names("xyz"), Vec::<&str>::new());
     assert!(similar_to("TK0199").len() == 3);
+}
+
+fn withheld(why: &str, has_failed: bool) -> Blocker {
+    let commit = treekeeper_core::model::Revision::parse(&"a".repeat(40)).expect("a commit");
+    Blocker::Withheld(treekeeper_core::gate::Withheld {
+        commit,
+        why: why.to_owned(),
+        has_failed,
+    })
 }

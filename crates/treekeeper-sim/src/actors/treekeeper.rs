@@ -185,6 +185,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::Drift(_)
             | Blocker::NoBackup { .. }
             | Blocker::Acl { .. }
+            | Blocker::Withheld(_)
             | Blocker::Vetoed { .. } => {}
         }
     }

@@ -17,6 +17,7 @@ mod delay;
 mod far;
 mod files;
 // Made for tests, which use all of it.
+mod fleet;
 mod following;
 mod growth;
 mod incremental;
@@ -50,7 +51,7 @@ const ZNODES: usize = 100_000;
 const RUNS: usize = 5;
 
 /// The parts that can be measured alone, in their order.
-const PARTS: [&str; 14] = [
+const PARTS: [&str; 15] = [
     "language",
     "apply",
     "read",
@@ -62,6 +63,7 @@ const PARTS: [&str; 14] = [
     "ensemble",
     "latency",
     "serve",
+    "fleet",
     "incremental",
     "dashboard",
     "agents",
@@ -192,6 +194,9 @@ fn measure_all(options: &Options, report: &mut Report) {
     }
     if is_wanted("serve") {
         daemon::measure(options, &zookeeper, report);
+    }
+    if is_wanted("fleet") {
+        fleet::measure(options, &zookeeper, report);
     }
     if is_wanted("incremental") {
         let fetched = incremental::measure(&options.often(), &zookeeper, report);

@@ -1,10 +1,13 @@
 //! Checks the complete configuration at once, without a server and without git.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 
 use super::config::{self, Overrides};
+use super::fleet_settings::FleetSettings;
 use super::problem::Problem;
 use super::settings::Settings;
 
@@ -34,8 +37,8 @@ pub fn check(overrides: &Overrides) -> ConfigCheck {
             .iter()
             .map(|name| ignored(name))
             .collect(),
-        problems: match Settings::read(overrides) {
-            Ok(settings) => problems(&settings),
+        problems: match FleetSettings::read(overrides) {
+            Ok(fleet) => of_fleet(&fleet, overrides.cluster.as_deref()),
             Err(problem) => vec![problem],
         },
     }
@@ -47,6 +50,24 @@ fn ignored(name: &str) -> String {
         "the environment variable {name} matches no key: `treekeeper config example` lists the \
          keys"
     )
+}
+
+/// Returns the problems of one cluster or of all; one that they share is reported once.
+fn of_fleet(fleet: &FleetSettings, only: Option<&str>) -> Vec<Problem> {
+    let mut seen = BTreeSet::new();
+    let clusters = fleet
+        .clusters
+        .iter()
+        .filter(|it| only.is_none_or(|only| it.cluster_name() == only));
+    let found = clusters.flat_map(|cluster| {
+        problems(cluster)
+            .into_iter()
+            .map(move |problem| (cluster, problem))
+    });
+    let found = found.filter(|(_, problem)| !fleet.has_sections || seen.insert(problem.message().to_owned()));
+    found
+        .map(|(cluster, problem)| fleet.of_cluster(cluster, problem))
+        .collect()
 }
 
 /// Returns what is wrong with each part; a part that is not configured is none.
@@ -66,6 +87,7 @@ fn problems(settings: &Settings) -> Vec<Problem> {
         policy,
         repository.and_then(Result::err),
         recipients,
+        settings.health().err(),
         settings.serve().err(),
         settings.oidc().err(),
         settings.webhook_secrets().err(),

@@ -32,6 +32,14 @@ impl Memory {
         }
     }
 
+    /// Gives the cluster of a `[clusters.NAME]` section its own file, since clusters sync at the same time.
+    pub fn of_section(mut self, name: Option<&str>) -> Memory {
+        if let Some(name) = name {
+            self.file.as_mut_os_string().push(format!(".{name}"));
+        }
+        self
+    }
+
     /// Takes the generation of the state that was read; returns what to say if a later one was there before.
     ///
     /// The warning comes until a sync has written a new state. A file that can't be read or written costs the

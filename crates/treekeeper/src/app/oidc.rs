@@ -1,6 +1,7 @@
 //! The settings of single sign-on.
 
 use treekeeper_core::access::claims::Rule;
+use treekeeper_core::access::is_fleet_name;
 use treekeeper_core::model::printable;
 
 use super::config::{OidcKeys, OidcRuleKeys};
@@ -64,7 +65,16 @@ impl OidcSettings {
                 audience: rule.audience.as_ref().unwrap_or(client_id).clone(),
                 claims: rule.claims.clone(),
                 role: rule.role,
+                stages: rule.stages.clone().unwrap_or_default(),
             };
+            if rule
+                .stages
+                .as_ref()
+                .is_some_and(|all| all.is_empty() || !all.iter().all(|it| is_fleet_name(it)))
+            {
+                let message = format!("[[serve.oidc.rule]] number {number}: `stages` must list stage names");
+                return Err(Problem::configuration(message));
+            }
             let fault = check_url(&checked.issuer).and_then(|()| checked.check(rule.issuer.is_some()));
             fault.map(|()| checked).map_err(|why| {
                 Problem::configuration(format!(

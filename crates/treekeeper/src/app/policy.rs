@@ -44,7 +44,7 @@ pub struct SyncPolicy {
     any_history: bool,
     prune_roots: bool,
     repair: bool,
-    hosts: HostRules,
+    pub hosts: HostRules,
     on_drift: Option<OnDrift>,
     backup: BackupRules,
     before_sync: Vec<Hook>,
@@ -178,6 +178,7 @@ impl SyncPolicy {
             allowed_roots: self.allowed_roots.clone(),
             path: String::new(),
             was_synced: false,
+            admission: request.admission.clone(),
             rules: self.rules.clone(),
         }
     }

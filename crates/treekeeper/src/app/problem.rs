@@ -114,6 +114,12 @@ impl Problem {
         self.with_remedy(Remedy::said(words))
     }
 
+    /// Puts the name of its subject before the message.
+    pub fn prefixed(mut self, subject: &str) -> Problem {
+        self.failure.message.insert_str(0, &format!("{subject}: "));
+        self
+    }
+
     /// Adds the cause, for `Error::source`.
     pub fn with_cause(mut self, cause: impl Error + Send + Sync + 'static) -> Problem {
         self.failure = self.failure.with_cause(cause);
@@ -209,6 +215,12 @@ impl From<ZkError> for Problem {
 impl From<GitError> for Problem {
     fn from(error: GitError) -> Problem {
         engine::failure(error).into()
+    }
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Failure {
+        problem.failure
     }
 }
 

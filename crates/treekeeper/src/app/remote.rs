@@ -8,9 +8,10 @@ use hyper::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use treekeeper_core::access::is_fleet_name;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::order::What;
-use treekeeper_core::model::printable;
+use treekeeper_core::model::{printable, quoted};
 use treekeeper_core::operation::Failure;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::OutcomeWord;
@@ -40,6 +41,8 @@ pub struct RemoteOptions {
     /// Such as `https://tk.example.com`.
     pub url: String,
     pub token: Option<String>,
+    /// One of the daemon's clusters.
+    pub cluster: Option<String>,
     pub authorities: Authorities,
     /// Allows sending the token in the clear to another machine.
     pub allow_plaintext: bool,
@@ -50,6 +53,8 @@ pub struct Remote {
     client: Client,
     address: Address,
     token: Option<HeaderValue>,
+    /// The path of the API.
+    base: String,
 }
 
 /// Why a daemon refuses a request.
@@ -81,7 +86,13 @@ impl Remote {
             value.set_sensitive(true);
             Ok::<_, Problem>(value)
         });
+        let base = match options.cluster {
+            Some(name) if is_fleet_name(&name) => format!("/api/v1/clusters/{name}"),
+            Some(name) => return Err(Problem::usage(format!("{} is not a cluster name", quoted(&name)))),
+            None => "/api/v1".to_owned(),
+        };
         Ok(Remote {
+            base,
             client: Client::new(options.authorities, PATIENCE),
             address,
             token: token.transpose()?,
@@ -110,7 +121,15 @@ impl Remote {
     /// A request that the daemon does not take; no answer, after which it is unknown whether it was carried out.
     pub async fn order(&self, what: &What, reason: Option<&str>) -> Result<Value, Problem> {
         let (route, body) = posted(what, reason);
-        self.send(Method::POST, &route, Bytes::from(body.to_string()))
+        self.post(&route, &body).await
+    }
+
+    /// Like [`Remote::order`], for any route.
+    ///
+    /// # Errors
+    /// See [`Remote::order`].
+    pub async fn post(&self, route: &str, body: &Value) -> Result<Value, Problem> {
+        self.send(Method::POST, route, Bytes::from(body.to_string()))
             .await
     }
 
@@ -156,7 +175,7 @@ impl Remote {
         let is_order = method == Method::POST;
         let call = Call {
             method,
-            address: self.address.below(&format!("/api/v1/{name}")),
+            address: self.address.below(&format!("{}/{name}", self.base)),
             headers,
             body,
         };

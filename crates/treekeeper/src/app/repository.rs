@@ -1,5 +1,6 @@
 //! The configured repository, from which any commit can be read.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_core::model::Revision;
@@ -41,6 +42,24 @@ impl Repository {
     pub fn remembering(mut self) -> Repository {
         self.known.get_or_insert_default();
         self
+    }
+
+    /// Makes it keep the commits that it reads in `known`, which other clusters share.
+    pub fn sharing(self, known: Arc<KnownTrees>) -> Repository {
+        Repository {
+            known: Some(known),
+            ..self
+        }
+    }
+
+    /// Returns its mirror and its branch: repositories with the same share one fetch.
+    pub fn origin(&self) -> (&Path, Option<&str>) {
+        (self.mirror(), self.branch())
+    }
+
+    /// Returns the directory of its mirror.
+    pub fn mirror(&self) -> &Path {
+        &self.options.mirror
     }
 
     /// Returns the same repository with the tree files in `path`.

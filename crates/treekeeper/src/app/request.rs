@@ -1,5 +1,6 @@
 //! A request for one sync.
 
+use treekeeper_core::gate::Admission;
 use treekeeper_core::model::order::Overrides;
 use treekeeper_core::model::{Grants, Intent, OnDrift, ZnodePath};
 
@@ -23,6 +24,9 @@ pub struct SyncRequest {
     pub held: Vec<ZnodePath>,
     /// Overwrites without a backup.
     pub no_backup: bool,
+    /// Whether `revision` is a commit id that is read from the mirror if it is there.
+    pub is_fetched: bool,
+    pub admission: Admission,
 }
 
 impl SyncRequest {

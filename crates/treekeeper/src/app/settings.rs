@@ -12,15 +12,17 @@ use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::model::{HashKey, Layers, Ownership, printable};
 use treekeeper_core::plan::Secrets;
+use treekeeper_core::promotion::Stage;
 use treekeeper_core::treefile::ParseLimits;
 
 use super::access;
 use super::agent::{self, AgentSettings, HostSettings};
 use super::config::{
-    self, ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys,
+    ACL_HINT, AclKey, AclWord, Config, LimitKeys, Overrides, PathKey, SecretPlace, ServeKeys, Sources,
 };
 use super::credentials::{credentials, tls_files};
 use super::duration::duration;
+use super::health_check::HealthCheck;
 use super::hooks;
 use super::memory::Memory;
 use super::mirror_place::{default_mirror, mirror_in};
@@ -31,6 +33,7 @@ use super::private_file::random_key;
 use super::problem::Problem;
 use super::repository::Repository;
 use super::serve::{self, ServeSettings};
+use super::stages;
 use super::syncer::Syncer;
 use crate::engine::Decrypters;
 use crate::git::{GitOptions, ProcessLimits, ReadLimits};
@@ -39,28 +42,78 @@ use crate::zk::{NewAcl, SessionOptions};
 /// All settings, read and merged.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    config: Config,
+    pub(super) config: Config,
     ownership: Ownership,
+    /// The name of its `[clusters.NAME]` section.
+    section: Option<String>,
+    stage: Option<Stage>,
 }
 
 impl Settings {
-    /// Reads the configuration and applies the overrides.
+    /// Reads the configuration of the cluster that the overrides select, and applies them.
     ///
     /// # Errors
-    /// A configuration that cannot be read.
+    /// A configuration that cannot be read; an unknown cluster, or none although there are several.
     pub fn read(overrides: &Overrides) -> Result<Settings, Problem> {
-        let (mut config, flags) = (config::read(overrides)?, overrides.clone());
-        config.lock = flags.lock.unwrap_or(config.lock);
-        config.overlay = flags.overlay.unwrap_or(config.overlay);
-        config.zookeeper = flags.zookeeper.unwrap_or(config.zookeeper);
-        config.git.url = flags.url.or(config.git.url);
-        config.git.branch = flags.branch.or(config.git.branch);
-        config.git.path = flags.path.map_or(config.git.path, PathKey::One);
-        config.git.mirror = flags.tree_directory.or(config.git.mirror);
+        let sources = Sources::read(overrides)?;
+        Settings::of(
+            &sources,
+            sources.selected(overrides.cluster.as_deref())?,
+            overrides,
+        )
+    }
+
+    /// Reads the configuration for a command that needs no cluster: among several, the keys that they share.
+    ///
+    /// # Errors
+    /// A configuration that cannot be read; an unknown cluster.
+    pub fn read_any(overrides: &Overrides) -> Result<Settings, Problem> {
+        let sources = Sources::read(overrides)?;
+        match sources.selected(overrides.cluster.as_deref()) {
+            Err(_) if overrides.cluster.is_none() => Settings::of(&sources, None, overrides),
+            selected => Settings::of(&sources, selected?, overrides),
+        }
+    }
+
+    /// Returns the settings of a `[clusters.NAME]` section, or those outside of any. Flags override the section only if
+    /// they select it: otherwise one `--zookeeper` would point all clusters at one ensemble.
+    pub(super) fn of(
+        sources: &Sources,
+        name: Option<&str>,
+        overrides: &Overrides,
+    ) -> Result<Settings, Problem> {
+        let (mut config, stage) = match name {
+            Some(name) => sources.of_cluster(name, overrides)?,
+            None => (sources.shared.clone(), None),
+        };
+        if name.is_none() || name == overrides.cluster.as_deref() || sources.shared.clusters.len() == 1 {
+            overrides.apply(&mut config);
+        }
+        let stage = name
+            .map(|name| stages::of_cluster(&config.stage, name, stage.as_deref()))
+            .transpose()?;
         Ok(Settings {
             ownership: policy::ownership(&config.ownership)?,
+            section: name.map(str::to_owned),
+            stage: stage.flatten(),
             config,
         })
+    }
+
+    /// Returns the stage of the cluster, if it is in one.
+    pub fn stage(&self) -> Option<&Stage> {
+        self.stage.as_ref()
+    }
+
+    /// Returns how new deployments are watched; `None` without `[health]` and outside of a stage.
+    ///
+    /// # Errors
+    /// A value in `[health]` that cannot be used.
+    pub fn health(&self) -> Result<Option<HealthCheck>, Problem> {
+        let is_watched = self.config.health.is_some() || self.stage.is_some();
+        is_watched
+            .then(|| HealthCheck::of(&self.config, self.stage(), self.cluster_name()))
+            .transpose()
     }
 
     /// Returns the lock style.
@@ -293,7 +346,8 @@ impl Settings {
 
     /// Returns the cluster's name for people and programs elsewhere.
     pub fn cluster_name(&self) -> String {
-        printable(self.config.cluster.as_ref().unwrap_or(&self.config.zookeeper)).into_owned()
+        let name = self.section.as_ref().or(self.config.cluster.as_ref());
+        printable(name.unwrap_or(&self.config.zookeeper)).into_owned()
     }
 
     /// Returns who is notified, with the secrets that it needs, which are read here.
@@ -335,7 +389,11 @@ impl Settings {
     /// Returns what earlier commands saw of a cluster, if there is a repository.
     pub fn memory_of(&self, connection: &SessionOptions) -> Option<Memory> {
         let repository = self.repository().ok()?;
-        Some(repository.memory_of(&connection.connect))
+        Some(
+            repository
+                .memory_of(&connection.connect)
+                .of_section(self.section.as_deref()),
+        )
     }
 
     /// Returns the rules of syncs and edits over `connection`; `lock_wait` overrides the configured one.

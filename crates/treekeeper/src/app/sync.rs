@@ -19,12 +19,17 @@ use crate::engine::Job;
 /// Syncs, rolls back, or only plans, depending on `mode`.
 pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> Job {
     let operation = operation(syncer, repository, request, mode);
+    let source = repository.source(request.revision.as_deref());
     Job {
         operation: match request.check {
             true => operation.with_server_check(),
             false => operation,
         },
-        repository: Some(repository.source(request.revision.as_deref())),
+        repository: Some(if request.is_fetched {
+            source.mirror_first()
+        } else {
+            source
+        }),
     }
 }
 

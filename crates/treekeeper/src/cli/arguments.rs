@@ -16,8 +16,8 @@ pub const VERSION: &str = env!("TREEKEEPER_BUILD");
     long_version = VERSION,
     max_term_width = 100,
     after_help = "Exit codes: 0 success or in sync, 1 error, 2 differences found, 3 blocked by policy, 4 \
-         hosts not converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 64 \
-         usage error"
+         hosts not converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 9 \
+         deployment failed, 64 usage error"
 )]
 pub struct Arguments {
     /// Options of every command.

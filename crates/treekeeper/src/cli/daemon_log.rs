@@ -46,6 +46,15 @@ impl DaemonLog {
             Notice::Looked(receipt) => self.looked(receipt),
             Notice::Compared(drift) => self.compared(drift),
             Notice::Healed(receipt) => self.healed(receipt),
+            Notice::Judged(verdict) if verdict.is_rejected() => say::warning(&verdict.sentence()),
+            Notice::Judged(_) | Notice::RolledBack(_) | Notice::Withheld(..) if self.quiet => {}
+            Notice::Withheld(commit, wait) => say::say(&format!("Holding back {commit:.12}: {wait}.")),
+            Notice::Judged(verdict) => say::say(&(verdict.sentence() + ".")),
+            Notice::RolledBack(receipt) => {
+                say::lines(&summary::changes(receipt, summary::CHANGES_SHOWN_MAX));
+                say::lines(&self.ending(receipt));
+                say::lines(&summary::lines(receipt, "Rolled back"));
+            }
             Notice::Contested(paths) => contested(paths),
             Notice::Away(problem) => say::problem_of(problem, Command::Serve),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),

@@ -11,6 +11,7 @@ use super::choice::choice;
 use super::log_format::LogFormat;
 use crate::app::Problem;
 use crate::app::config::Overrides;
+use crate::app::fleet_settings::FleetSettings;
 use crate::app::settings::Settings;
 
 /// Options that every command takes, before or after its name.
@@ -20,6 +21,10 @@ pub struct Global {
     /// 127.0.0.1:2181]
     #[arg(short, long, global = true, value_name = "HOST:PORT[,HOST:PORT...][/CHROOT]")]
     pub zookeeper: Option<String>,
+    /// Cluster to work on, if the configuration or the daemon has several
+    #[arg(long, global = true, value_name = "NAME")]
+    pub cluster: Option<String>,
+
     /// Git repository: an ssh or https URL, or a local path
     #[arg(short, long, global = true, value_name = "GIT_URL")]
     pub url: Option<String>,
@@ -76,6 +81,7 @@ impl Global {
     pub fn overrides(&self) -> Overrides {
         Overrides {
             config: self.config.clone(),
+            cluster: self.cluster().map(str::to_owned),
             zookeeper: self.zookeeper.clone(),
             url: self.url.clone(),
             branch: self.branch.clone(),
@@ -101,6 +107,27 @@ impl Global {
     /// A configuration that cannot be read.
     pub fn settings(&self) -> Result<Settings, Problem> {
         Settings::read(&self.overrides())
+    }
+
+    /// Like [`Global::settings`], for a command that needs no cluster.
+    ///
+    /// # Errors
+    /// A configuration that cannot be read.
+    pub fn any_settings(&self) -> Result<Settings, Problem> {
+        Settings::read_any(&self.overrides())
+    }
+
+    /// Reads the configuration of all clusters.
+    ///
+    /// # Errors
+    /// A configuration that cannot be read.
+    pub fn fleet(&self) -> Result<FleetSettings, Problem> {
+        FleetSettings::read(&self.overrides())
+    }
+
+    /// Returns the cluster that is named; a bare `monitor --cluster` names none.
+    pub fn cluster(&self) -> Option<&str> {
+        self.cluster.as_deref().filter(|name| !name.is_empty())
     }
 }
 

@@ -13,10 +13,10 @@ const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url
 /// The groups in which the program's help lists the commands.
 const GROUPS: [(&str, &str); 7] = [
     ("Get started", "init demo doctor config explain"),
-    ("Deploy", "plan sync apply"),
+    ("Deploy", "plan sync apply approve promote"),
     (
         "Inspect",
-        "status diff history hosts blame ls tree activity audit acl",
+        "status fleet diff history hosts blame ls tree activity audit acl",
     ),
     ("Incidents", "stop pause resume rollback unpin restore lock"),
     ("Run as a service", "serve agent monitor token"),

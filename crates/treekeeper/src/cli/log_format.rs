@@ -34,12 +34,27 @@ pub fn time(now: Timestamp) -> String {
     now.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
 }
 
+/// Returns the cluster that a daemon's message is about, if the daemon has several.
+fn cluster() -> Option<String> {
+    #[cfg(feature = "serve")]
+    return crate::daemon::cluster_of_thread();
+    #[cfg(not(feature = "serve"))]
+    None
+}
+
+/// Returns that cluster as it follows the time in a line of text.
+pub fn cluster_label() -> String {
+    cluster().map(|name| format!(" [{name}]")).unwrap_or_default()
+}
+
 #[derive(Serialize)]
 struct Entry<'a> {
     time: &'a str,
     level: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<Code>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster: Option<String>,
     message: &'a str,
 }
 
@@ -51,7 +66,7 @@ impl LogFormat {
         match self {
             LogFormat::Text => {
                 let code = code.map(|code| format!("[{code}] ")).unwrap_or_default();
-                let line = |line| format!("{time} {level} {code}{line}");
+                let line = |line| format!("{time} {level}{} {code}{line}", cluster_label());
                 message.split('\n').map(line).collect::<Vec<_>>().join("\n")
             }
             LogFormat::Json => {
@@ -59,6 +74,7 @@ impl LogFormat {
                     time: &time,
                     level,
                     code,
+                    cluster: cluster(),
                     message,
                 };
                 let json = serde_json::to_string(&entry).unwrap_or_else(|_| unreachable!("it is plain JSON"));

@@ -1,10 +1,11 @@
 //! The command line: arguments in, text and an exit code out.
 //!
-//! Floor 8, the top. `commands` has one file per command; what they share is beside it, in files named after
+//! Floor 9, the top. `commands` has one file per command; what they share is beside it, in files named after
 //! what they own. A command assembles values, calls a use case of `app`, and prints the result. Only this
 //! module knows clap, terminals, exit codes and the in-memory server.
 
 mod action;
+mod admission;
 mod arguments;
 mod choice;
 mod commands;
@@ -19,6 +20,7 @@ mod fold;
 #[cfg(any(feature = "agent", feature = "serve"))]
 mod foreground;
 mod global;
+mod grant;
 mod help;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod interrupt;
@@ -43,6 +45,7 @@ mod stdout;
 mod terminal;
 #[cfg(all(test, feature = "agent", feature = "serve"))]
 mod tests;
+mod wait;
 
 use std::process::ExitCode;
 
@@ -59,7 +62,7 @@ use commands::demo as demo_command;
 #[cfg(feature = "serve")]
 use commands::serve;
 use commands::{Command, activity, apply, audit, blame, capture, completions, config};
-use commands::{acl, status, stop, sync, token, tree, unpin, validate};
+use commands::{acl, approve, fleet, promote, status, stop, sync, token, tree, unpin, validate};
 use commands::{dev_server, diff, doctor, explain, export, fmt, get, history, hosts, import};
 use commands::{
     init, ln, lock, ls, man, monitor, parse, pause, plan, resolve, restore, resume, rollback, set,
@@ -150,6 +153,9 @@ fn run(arguments: Arguments) -> Result<Exit, Problem> {
         Command::Sync(options) => sync::run(&global, &options),
         Command::Plan(options) => plan::run(&global, &options),
         Command::Apply(options) => apply::run(&global, &options),
+        Command::Fleet(options) => fleet::run(&global, &options),
+        Command::Approve(options) => approve::run(&global, &options),
+        Command::Promote(options) => promote::run(&global, &options),
         Command::Blame(options) => blame::run(&global, &options),
         Command::Status(options) => status::run(&global, &options),
         Command::Diff(options) => diff::run(&global, &options),

@@ -23,7 +23,7 @@ static HAS_TIMESTAMPS: AtomicBool = AtomicBool::new(false);
 fn write(line: &str) {
     let mut line = letters::fit(line).into_owned();
     if HAS_TIMESTAMPS.load(Ordering::Relaxed) {
-        let time = log_format::time(Timestamp::now());
+        let time = log_format::time(Timestamp::now()) + &log_format::cluster_label();
         line = format!("{time} {}", line.replace('\n', &format!("\n{time} ")));
     }
     write_bare(&line);

@@ -27,9 +27,9 @@ use crate::http::Authorities;
 const TOKEN: &str = "TREEKEEPER_TOKEN";
 
 /// The commands that messages suggest and that take `--server`.
-const REMOTE_COMMANDS: [&str; 12] = [
-    "activity", "audit", "diff", "history", "hosts", "plan", "restore", "resume", "rollback", "status",
-    "sync", "unpin",
+const REMOTE_COMMANDS: [&str; 13] = [
+    "activity", "audit", "diff", "fleet", "history", "hosts", "plan", "restore", "resume", "rollback",
+    "status", "sync", "unpin",
 ];
 
 /// Whether a command waits for an action that is queued.
@@ -106,11 +106,22 @@ impl ServerArgs {
                 Some(file) => Authorities::Pem(read_text(file)?),
                 None => Authorities::System,
             },
-            allow_plaintext: global.settings()?.allows_plaintext(),
+            cluster: global.cluster().map(str::to_owned),
+            // The cluster is one of the daemon's, not of this machine's configuration.
+            allow_plaintext: Global {
+                cluster: None,
+                ..global.clone()
+            }
+            .any_settings()?
+            .allows_plaintext(),
         })?;
         Ok(Daemon {
             remote,
-            flags: self.flags(url),
+            flags: self.flags(url)
+                + &global
+                    .cluster()
+                    .map(|name| format!(" --cluster {name}"))
+                    .unwrap_or_default(),
             is_json: global.json,
             is_quiet: global.quiet,
         })
@@ -240,6 +251,52 @@ impl Daemon {
                 ended.unwrap_or_else(|| Err(unknown_outcome(&entry.id, "interrupted while waiting")))
             })?;
         }
+        self.print_action(&entry)
+    }
+
+    /// Submits an action that ends at once, and returns its entry.
+    ///
+    /// # Errors
+    /// No answer, or a request that the daemon does not take.
+    pub fn post(&self, route: &str, body: &Value) -> Result<AuditEntry, Problem> {
+        parsed(until_interrupted(self.remote.post(route, body))?["action"].take())
+    }
+
+    /// Reads a report.
+    ///
+    /// # Errors
+    /// No answer, or a refusal.
+    pub fn report<T: serde::de::DeserializeOwned>(
+        &self,
+        name: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<T, Problem> {
+        parsed(until_interrupted(self.remote.read_with(name, parameters))?)
+    }
+
+    /// Runs a sync, and returns its entry without printing it.
+    ///
+    /// # Errors
+    /// See [`Daemon::order`].
+    pub fn sync(&self, what: &What, reason: Option<&str>) -> Result<AuditEntry, Problem> {
+        let entry: AuditEntry = parsed(until_interrupted(self.remote.order(what, reason))?["action"].take())?;
+        if entry.is_pending() {
+            until_interrupted(self.remote.outcome(&entry.id))
+        } else {
+            Ok(entry)
+        }
+    }
+
+    /// Returns the client.
+    pub fn remote(&self) -> &Remote {
+        &self.remote
+    }
+
+    /// Prints how an action ended, as the local command would, and returns its exit code.
+    ///
+    /// # Errors
+    /// A stream that cannot be written to.
+    pub fn print_action(&self, entry: &AuditEntry) -> Result<Exit, Problem> {
         let exit = entry.exit_code.map_or(Exit::Done, Exit::from_number);
         let mut lines = entry.lines();
         if entry.is_pending() {

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::{Revision, utc};
 use treekeeper_core::operation::{self, Mode, Outcome, Receipt, Timestamp};
-use treekeeper_core::reconciler::Event;
+use treekeeper_core::reconciler::{Ending, Event};
 use treekeeper_core::report::ending;
 
 use super::measures::Remote;
@@ -20,6 +20,29 @@ use crate::engine::{self, Job, Link, Update};
 const LOCK_RETRY: Duration = Duration::from_secs(5);
 
 impl Daemon {
+    /// Looks at the newest commit that the cluster may have, and deploys it unless it is only to be planned.
+    pub(super) async fn look_at_newest(
+        &mut self,
+        mode: Mode,
+        link: &mut Link,
+        cancel: &CancellationToken,
+    ) -> Result<Ending, Problem> {
+        let Some((request, mode)) = self.automatic_request(mode, link.session()).await? else {
+            return Ok(if self.known.git_failure.is_some() {
+                Ending::Failed
+            } else {
+                Ending::Succeeded
+            });
+        };
+        let receipt = self.look(mode, &request, link, cancel).await?;
+        if let Some(commit) = &request.revision {
+            // ALL STOP ends a sync before it resolves its commit.
+            self.known.note_newest(commit, &now());
+            self.note_ending(&receipt);
+        }
+        Ok(ending::ended(&receipt))
+    }
+
     /// Looks at the newest commit, or the one that `request` names, and deploys it unless it is only to be planned.
     pub(super) async fn look(
         &mut self,
@@ -59,10 +82,17 @@ impl Daemon {
             Remote::Failed => self.git_failed(&look.reasons.concat()),
             Remote::NotAsked => {}
         }
+        self.note_ending(receipt);
+    }
+
+    fn note_ending(&mut self, receipt: &Receipt) {
         if matches!(receipt.outcome, Outcome::LockHeld(_)) {
             self.hear(Event::LookBy(self.now() + LOCK_RETRY));
         }
-        self.known.note_look(look, &now());
+        self.known.note_look(
+            ending::Ending::of(receipt, &self.syncer.policy.secret_names),
+            &now(),
+        );
     }
 
     /// Asks git for a commit, tag or branch, or for the newest commit; a person may end that.

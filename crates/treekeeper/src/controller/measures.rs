@@ -73,7 +73,8 @@ pub struct Measures {
     syncs: Family<SyncLabels, Counter>,
     sync_seconds: Histogram,
     heals: Family<OutcomeLabel, Counter>,
-    fetches: Family<OutcomeLabel, Counter>,
+    /// The fetches of its own syncs.
+    pub git: GitMeasures,
     reconnects: Counter,
     propagation: Family<StageLabel, Histogram, fn() -> Histogram>,
     notifications: Family<SinkLabels, Counter>,
@@ -93,8 +94,6 @@ struct Times {
     /// When the daemon heard of the deployed commit, until all hosts have it.
     converging: Option<Instant>,
     behind_since: Option<Instant>,
-    /// In seconds since 1970.
-    git_answered_at: Option<i64>,
 }
 
 impl Measures {
@@ -104,7 +103,7 @@ impl Measures {
             syncs: Family::default(),
             sync_seconds: Histogram::new(WORK_SECONDS),
             heals: Family::default(),
-            fetches: Family::default(),
+            git: GitMeasures::default(),
             reconnects: Counter::default(),
             propagation: Family::new_with_constructor(|| Histogram::new(PROPAGATION_SECONDS)),
             notifications: Family::default(),
@@ -164,15 +163,10 @@ impl Measures {
     }
 
     fn asked_git(&self, receipt: &Receipt) {
-        let outcome = match Remote::of(receipt) {
-            Remote::Answered => {
-                self.times().git_answered_at = Some(Timestamp::now().as_second());
-                "succeeded"
-            }
-            Remote::Failed => "failed",
-            Remote::NotAsked => return,
-        };
-        self.fetches.get_or_create(&OutcomeLabel { outcome }).inc();
+        match Remote::of(receipt) {
+            Remote::NotAsked => {}
+            remote => self.git.count(remote == Remote::Answered),
+        }
     }
 
     /// Notes an attempt to revert changes of others that began then.
@@ -236,7 +230,6 @@ impl Measures {
             "Notifications and commit statuses, by outcome",
             self.notifications.clone(),
         );
-        registry.register("git_fetch", "Git fetches, by outcome", self.fetches.clone());
         registry.register(
             "zookeeper_reconnects",
             "New ZooKeeper sessions that replaced a lost one",
@@ -258,12 +251,34 @@ impl Measures {
             "How long hosts have been converging; 0 if all have converged",
             behind,
         );
-        let answered: Gauge = Gauge::default();
-        answered.set(times.git_answered_at.unwrap_or(0));
+    }
+}
+
+/// The counts of fetches. Clones share them.
+#[derive(Clone, Default)]
+pub struct GitMeasures {
+    fetches: Family<OutcomeLabel, Counter>,
+    /// In seconds since 1970.
+    answered_at: Gauge,
+}
+
+impl GitMeasures {
+    pub(super) fn count(&self, has_succeeded: bool) {
+        if has_succeeded {
+            self.answered_at.set(Timestamp::now().as_second());
+        }
+        let outcome = if has_succeeded { "succeeded" } else { "failed" };
+        self.fetches.get_or_create(&OutcomeLabel { outcome }).inc();
+    }
+
+    /// Adds them to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register("git_fetch", "Git fetches, by outcome", self.fetches.clone());
+        let help = "Time of the last successful fetch";
         registry.register(
             "git_last_success_timestamp_seconds",
-            "Time of the last successful fetch",
-            answered,
+            help,
+            self.answered_at.clone(),
         );
     }
 }

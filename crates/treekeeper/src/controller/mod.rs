@@ -8,34 +8,42 @@ mod board;
 mod changes;
 mod desk;
 mod drift;
+mod fleet;
 mod handle;
 mod heal;
 mod journal;
 mod logouts;
 mod look;
 mod measures;
+mod membership;
 mod notice;
 mod observer;
 mod orders;
 mod planner;
+mod promoter;
 mod reader;
 mod replicas;
+mod source;
+mod watcher;
 mod work;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::OptionFuture;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::exchange::Replica;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::ZnodePath;
+use treekeeper_core::promotion::Standing;
 use treekeeper_core::reconciler::{Event, Moment, Reconciler, Schedule, Step};
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::known::Known;
 
+use crate::app::health_check::HealthCheck;
 use crate::app::repository::Repository;
 use crate::app::syncer::Syncer;
 use crate::engine::{CacheClient, CacheRequest, Link};
@@ -44,15 +52,21 @@ use board::Board;
 use desk::Desk;
 use journal::Journal;
 use logouts::Logouts;
+use membership::Following;
 use orders::Queued;
+use watcher::Watcher;
 
 pub use asked::Submitted;
 pub use changes::{Changes, Topic};
+pub use fleet::{Cluster, Fleet};
 pub use handle::{Counters, Handle, Snapshot};
 pub use journal::Note;
-pub use measures::Measures;
+pub use measures::{GitMeasures, Measures};
+pub use membership::Membership;
 pub use notice::Notice;
+pub use promoter::Promoter;
 pub use reader::{Answer, Question, Reader};
+pub use source::Source;
 pub use treekeeper_core::model::order::{Hold, Order, What};
 
 /// How often the daemon shows that it is alive, also while it waits or works.
@@ -66,6 +80,9 @@ pub struct Settings {
     pub syncer: Syncer,
     pub repository: Repository,
     pub schedule: Schedule,
+    /// `None` if deployments are not watched.
+    pub health: Option<HealthCheck>,
+    pub membership: Option<Membership>,
 }
 
 /// The daemon of one cluster.
@@ -109,6 +126,12 @@ pub struct Daemon {
     unwatched_session: Option<i64>,
     /// Takes orders beside the work.
     desk: Option<Desk>,
+    health: Option<HealthCheck>,
+    is_watch_due: watch::Sender<bool>,
+    membership: Option<Membership>,
+    following: Option<Following>,
+    /// The cluster with its verdicts as it was read last, or why those cannot be read.
+    standing: Option<Result<Standing, String>>,
 }
 
 /// Orders that wait to be taken.
@@ -119,11 +142,7 @@ const NOTICES_WAITING_MAX: usize = 256;
 impl Daemon {
     /// Returns a daemon that has not started, what others may do with it, and its notices.
     pub fn new(settings: Settings) -> (Daemon, Handle, Receiver<Notice>) {
-        let Settings {
-            syncer,
-            repository,
-            schedule,
-        } = settings.clone();
+        let own = settings.clone();
         let (configure, settings) = watch::channel(settings);
         let (hook, hooks) = mpsc::channel(1);
         let (published, snapshot) = watch::channel(Snapshot::default());
@@ -148,12 +167,11 @@ impl Daemon {
             aborts: aborts.clone(),
             asked,
         };
-        let seed = u64::from(std::process::id());
         let daemon = Daemon {
-            syncer,
-            repository: repository.remembering(),
+            syncer: own.syncer,
+            repository: own.repository.remembering(),
             settings,
-            reconciler: Reconciler::new(schedule, seed, Moment::ZERO),
+            reconciler: Reconciler::new(own.schedule, uuid::Uuid::new_v4().as_u64_pair().0, Moment::ZERO),
             started: Instant::now(),
             hooks,
             board: Arc::new(Board::new(published, Arc::clone(&journal))),
@@ -176,6 +194,11 @@ impl Daemon {
             watching: None,
             unwatched_session: None,
             desk: Some(desk),
+            health: own.health,
+            is_watch_due: watch::Sender::new(false),
+            following: Following::of(own.membership.as_ref()),
+            membership: own.membership,
+            standing: None,
         };
         (daemon, handle, noticed)
     }
@@ -187,12 +210,13 @@ impl Daemon {
 
     /// Runs until `cancel` is cancelled; then finishes the transaction in flight and returns the lock and the session.
     pub async fn run(mut self, cancel: &CancellationToken) {
-        match self.desk.take() {
-            Some(desk) => {
-                tokio::join!(self.reconcile(cancel), desk.run(cancel));
-            }
-            None => self.reconcile(cancel).await,
-        }
+        let watcher = Watcher {
+            settings: self.settings.clone(),
+            is_due: self.is_watch_due.subscribe(),
+            notices: self.notices.clone(),
+        };
+        let desk = OptionFuture::from(self.desk.take().map(|desk| desk.run(cancel)));
+        tokio::join!(self.reconcile(cancel), desk, watcher.run(cancel));
     }
 
     async fn reconcile(mut self, cancel: &CancellationToken) {
@@ -214,6 +238,7 @@ impl Daemon {
             if self.settings.has_changed().unwrap_or(false) {
                 self.reconfigure().await;
             }
+            self.follow_news().await;
             // Those that came meanwhile are one.
             if self.hooks.try_recv().is_ok() {
                 self.heard();
@@ -231,6 +256,7 @@ impl Daemon {
             () = tokio::time::sleep(time) => {}
             Some(()) = self.hooks.recv() => self.heard(),
             Ok(()) = self.settings.changed() => self.settings.mark_changed(),
+            () = Following::news(self.following.as_mut()) => {}
             event = news(self.watching.as_deref()) => self.hear(event),
             Some(request) = self.borrowers.recv() => {
                 if let Some(link) = &mut self.link {
@@ -258,6 +284,9 @@ impl Daemon {
         // What was read under other settings may mean something else.
         self.link = self.link.take().map(Link::remembering);
         (self.syncer, self.repository) = (new.syncer, new.repository.remembering());
+        self.following = Following::of(new.membership.as_ref());
+        (self.health, self.membership) = (new.health, new.membership);
+        self.hear(Event::Called);
         self.hear(Event::Rescheduled(new.schedule));
     }
 
@@ -273,7 +302,12 @@ impl Daemon {
 
     /// Publishes what is known.
     fn publish(&self) {
+        let drift = self.board.published.borrow().report.drift.clone();
         self.board.publish(&self.known, &self.drifted);
+        self.report_standing();
+        if let Some(membership) = self.membership.as_ref().filter(|_| drift != self.drift()) {
+            membership.promoter.touch();
+        }
         self.beat();
     }
 

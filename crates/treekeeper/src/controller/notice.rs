@@ -1,7 +1,8 @@
 //! What a log should have of a daemon, and the activities that follow from it.
 
-use treekeeper_core::model::listed;
+use treekeeper_core::model::{Revision, listed};
 use treekeeper_core::operation::{Event, Outcome, Receipt};
+use treekeeper_core::promotion::{Verdict, Wait};
 use treekeeper_core::reconciler::Role;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::audit::AuditEntry;
@@ -24,6 +25,12 @@ pub enum Notice {
     Compared(Drift),
     /// Changes of others were reverted, or not.
     Healed(Box<Receipt>),
+    /// A watched deployment has passed, failed or been rolled back.
+    Judged(Box<Verdict>),
+    /// The cluster's stage holds back its next commit, for another reason than before.
+    Withheld(Revision, Wait),
+    /// This replica has rolled back a failed deployment.
+    RolledBack(Box<Receipt>),
     /// Znodes that others change back after every heal: they are left to a person.
     Contested(Vec<String>),
     /// This replica has another role than before.
@@ -41,7 +48,22 @@ impl Notice {
     /// Returns the activity to keep, if it is one; values of properties in `secrets` are masked.
     pub(super) fn activity(&self, secrets: &[String]) -> Option<Note> {
         match self {
-            Notice::Log(_) => None,
+            Notice::Log(_) | Notice::RolledBack(_) => None,
+            Notice::Withheld(commit, wait) => Some(Note::new(
+                ActivityKind::Sync,
+                format!("Holding back {commit:.12}: {wait}."),
+            )),
+            Notice::Judged(verdict) => {
+                let kind = if verdict.is_rejected() {
+                    ActivityKind::Failure
+                } else {
+                    ActivityKind::Sync
+                };
+                Some(Note {
+                    commit: Some(verdict.commit.to_string()),
+                    ..Note::new(kind, verdict.sentence() + ".")
+                })
+            }
             Notice::Looked(receipt) => looked(receipt, secrets),
             Notice::Compared(drift) if drift.is_found() => {
                 let text = format!("The tree has drifted: {}.", drift.counted());

@@ -142,7 +142,9 @@ impl Observer {
                     known.cluster = Some((before, at));
                     return;
                 }
-                Some((before, _)) if before.commit == read.commit => read.drift = before.drift,
+                Some((before, _)) if before.commit == read.commit => {
+                    (read.drift, read.verdict) = (before.drift, before.verdict)
+                }
                 // The work has deployed a commit, and its look has not ended.
                 _ => {
                     read.commit

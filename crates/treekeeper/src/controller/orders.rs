@@ -19,7 +19,7 @@ use treekeeper_core::report::exit::Exit;
 use super::{Daemon, Notice};
 use crate::app::request::SyncRequest;
 use crate::app::rollback::{Target, deployed_before};
-use crate::app::{Problem, audit, restore, status};
+use crate::app::{Problem, admission, audit, restore, status};
 use crate::engine::Link;
 use crate::progress::NOTE;
 use crate::zk::{self, Session};
@@ -175,6 +175,7 @@ impl Daemon {
             _ => return Err(Problem::error("this action is never queued for the leader")),
         };
         let mut request = SyncRequest::new(intent, revision, &what.overrides())?;
+        self.admit(&mut request, link.session(), cancel).await?;
         if let Some(commit) = reviewed {
             let actual = self.resolve(request.revision.as_deref(), cancel).await?;
             check_reviewed(
@@ -188,6 +189,9 @@ impl Daemon {
             request.revision = Some(commit.to_string());
         }
         let receipt = self.look(Mode::Apply, &request, link, cancel).await?;
+        if self.health.is_some() && !self.is_staged() {
+            admission::forgive(link.session(), &request, &receipt).await?;
+        }
         let (command, verb) = match intent {
             Intent::Rollback => (Command::Rollback, "Rolled back"),
             Intent::Deploy | Intent::Repair => (Command::Sync, "Synced"),

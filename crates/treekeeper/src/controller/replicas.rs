@@ -107,7 +107,7 @@ impl Daemon {
                     self.orders.push_back(queued(id, order));
                     continue;
                 }
-                Request::Look => self.hear(Event::Hook),
+                Request::Look => self.fetch_soon(),
                 Request::Expired(id, order) => {
                     let expired =
                         Problem::error("the action expired: no leader picked it up within ten minutes");

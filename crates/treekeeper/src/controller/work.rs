@@ -9,14 +9,12 @@ use treekeeper_core::model::lock_queue::Contender;
 use treekeeper_core::operation::{Failure, Mode, Timestamp};
 use treekeeper_core::reconciler::{Bounds, Ending, Event, Work};
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::report::ending::ended;
 use treekeeper_core::report::status::StatusReport;
 
 use super::look::now;
 use super::observer::Observer;
 use super::replicas::no_session;
 use super::{Daemon, Notice, Topic};
-use crate::app::request::SyncRequest;
 use crate::app::{Problem, pause, status};
 use crate::engine::Link;
 use crate::zk::{WatchedChanges, Watching};
@@ -117,7 +115,10 @@ impl Daemon {
             self.accounted_at = Some(read_at.clone());
         }
         if work.is_look() || work == Work::Obey {
-            self.known.behind = self.behind(&cluster).await;
+            self.known.behind = match self.following {
+                Some(_) => self.behind_source(),
+                None => self.behind(&cluster).await,
+            };
         }
         self.read(&cluster, &contenders, read_at);
         done
@@ -141,11 +142,10 @@ impl Daemon {
             // No comparison does it, and no cache is believed for ever.
             link.rescan(self.settings.borrow().schedule.rescan);
         }
-        let request = SyncRequest::default();
         Ok(match work {
             Work::Join => Ending::Succeeded,
-            Work::Deploy => ended(&self.look(Mode::Apply, &request, link, cancel).await?),
-            Work::Plan => ended(&self.look(Mode::Plan, &request, link, cancel).await?),
+            Work::Deploy => self.look_at_newest(Mode::Apply, link, cancel).await?,
+            Work::Plan => self.look_at_newest(Mode::Plan, link, cancel).await?,
             Work::Compare => self.compare(None, link, cancel).await?.0,
             Work::Heal => {
                 // A restore pauses healing a moment before it writes.
@@ -165,10 +165,12 @@ impl Daemon {
     /// Reads what the cluster says of itself, and what is asked of its daemons.
     async fn observe(&mut self, link: &Link) -> Result<(ClusterReading, Vec<Contender>), Problem> {
         let session = link.session();
+        let stored = self.stored_ledger(session).await;
         let read = status::look(session, self.syncer.policy.lock).await?;
         // What is written from now on is reported, so that nothing is missed between the reading and the watch.
         self.watch(session, &read.0).await;
         self.attend(session, &read.0).await?;
+        self.note_verdicts(session, stored, &read.0).await;
         Ok(read)
     }
 
@@ -180,7 +182,8 @@ impl Daemon {
             // Another client has deployed, or has named another commit.
             self.hear(Event::CompareBy(self.now()));
         }
-        let report = StatusReport::of(cluster, contenders, self.drift());
+        let mut report = StatusReport::of(cluster, contenders, self.drift());
+        report.verdict = self.verdict();
         self.measures.read(&report);
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
         let target = self.known.newest.as_ref().map(|newest| &newest.commit);

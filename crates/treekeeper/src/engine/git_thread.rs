@@ -4,6 +4,7 @@ use std::sync::mpsc::{self, Sender};
 use std::thread::{self, JoinHandle};
 
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 use treekeeper_core::operation::Failure;
 
 use super::RepositorySource;
@@ -71,6 +72,22 @@ impl GitThread {
         let thread = self.questions.as_ref().ok_or_else(died)?;
         thread.send(question).map_err(|_| died())?;
         answered.await.map_err(|_| died())?
+    }
+
+    /// Like [`GitThread::ask`], but a cancel stops git.
+    ///
+    /// # Errors
+    /// See [`GitThread::ask`]; a cancel.
+    pub async fn ask_until<T: Send + 'static>(
+        mut self,
+        question: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
+        cancel: &CancellationToken,
+    ) -> Result<T, Failure> {
+        let answer = cancel.run_until_cancelled(self.ask(question)).await;
+        answer.unwrap_or_else(|| {
+            self.halt();
+            Err(Failure::interrupted_before_writing())
+        })
     }
 
     /// Stops what git is doing, and everything that it is asked from now on.

@@ -3,21 +3,37 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::Revision;
+use treekeeper_core::operation::{Failure, KnownCommits};
 
 use super::commit_tree::CommitTree;
 use crate::git::LastingGits;
 
-/// Commits that are kept: the newest and the deployed one.
-const COMMITS_MAX: usize = 2;
+/// Commits that are kept for one cluster: the newest and the deployed one.
+const COMMITS_MIN: usize = 2;
+
+/// The same for any number of clusters, which may be at different commits.
+const COMMITS_MAX: usize = 6;
+
+/// Answers about the history that are kept.
+const SURVEYS_MAX: usize = 16;
+
+/// A commit's repository, and its relation to the deployed commit.
+pub(super) type Survey = (Revision, Option<Relation>);
 
 /// What a process that lasts knows of one repository.
 #[derive(Default)]
 pub struct KnownTrees {
     /// The one that was used last is at the end.
     commits: Mutex<Vec<Arc<KnownCommit>>>,
+    /// How many clusters share it, if several do.
+    readers: usize,
+    /// Held while a commit is read, so that the other clusters wait for the result.
+    pub(super) reading: Mutex<()>,
     pub(super) gits: Arc<LastingGits>,
+    surveys: Arc<Mutex<Vec<(KnownCommits, Revision, Survey)>>>,
 }
 
 /// A commit, how it was read, and what it says.
@@ -30,6 +46,41 @@ pub(super) struct KnownCommit {
 }
 
 impl KnownTrees {
+    /// Returns an empty one for `readers` clusters that read the same mirror in another way.
+    pub fn beside(&self, readers: usize) -> KnownTrees {
+        KnownTrees {
+            readers,
+            gits: Arc::clone(&self.gits),
+            surveys: Arc::clone(&self.surveys),
+            ..KnownTrees::default()
+        }
+    }
+
+    /// Returns whether it serves the clusters of a fleet.
+    pub(super) fn is_shared(&self) -> bool {
+        self.readers > 0
+    }
+
+    /// Returns the result of `survey`, which runs only once for all clusters that ask the same.
+    pub(super) fn surveyed(
+        &self,
+        known: &KnownCommits,
+        commit: &Revision,
+        survey: impl FnOnce() -> Result<Survey, Failure>,
+    ) -> Result<Survey, Failure> {
+        let mut surveys = self.surveys.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((.., found)) = surveys.iter().find(|(from, to, _)| (from, to) == (known, commit)) {
+            return Ok(found.clone());
+        }
+        let found = survey()?;
+        // A later fetch may bring the commit that is missing.
+        if found.1 != Some(Relation::Unknown) {
+            surveys.insert(0, (known.clone(), commit.clone(), found.clone()));
+            surveys.truncate(SURVEYS_MAX);
+        }
+        Ok(found)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Vec<Arc<KnownCommit>>> {
         // No thread panics while holding the lock.
         self.commits.lock().unwrap_or_else(PoisonError::into_inner)
@@ -56,7 +107,7 @@ impl KnownTrees {
     pub(super) fn keep(&self, commit: KnownCommit) -> Option<Arc<KnownCommit>> {
         let mut commits = self.lock();
         commits.push(Arc::new(commit));
-        (commits.len() > COMMITS_MAX).then(|| commits.remove(0))
+        (commits.len() > (self.readers + 1).clamp(COMMITS_MIN, COMMITS_MAX)).then(|| commits.remove(0))
     }
 }
 

@@ -5,6 +5,7 @@
 mod access_keys;
 mod against;
 mod approve;
+mod branch;
 mod chunks;
 mod commit_tree;
 mod decrypt;
@@ -35,6 +36,7 @@ use treekeeper_core::model::remedy::Again;
 use treekeeper_core::operation::{Failure, KnownCommits, Outcome, Receipt};
 
 pub use against::run_against;
+pub use branch::branch;
 pub use chunks::ChunkReader;
 pub use decrypt::{Decrypter, Decrypters};
 pub use drive::{CANCEL_GRACE, drive};
@@ -78,14 +80,11 @@ pub async fn run(job: Job, access: Access, updates: Updates, cancel: &Cancellati
 /// # Errors
 /// A git failure, a cancel.
 pub async fn resolve(source: RepositorySource, cancel: &CancellationToken) -> Result<Revision, Failure> {
-    let mut git = git_thread::GitThread::new(source);
-    let fetching = git.ask(|source| source.fetch(&KnownCommits::default()));
-    let fetched = cancel.run_until_cancelled(fetching).await;
-    let fetched = fetched.unwrap_or_else(|| {
-        git.halt();
-        Err(Failure::interrupted_before_writing())
-    });
-    Ok(fetched?.0)
+    let fetch = |source: &mut RepositorySource| source.fetch(&KnownCommits::default());
+    Ok(git_thread::GitThread::new(source)
+        .ask_until(fetch, cancel)
+        .await?
+        .0)
 }
 
 fn failed(failure: Failure) -> Receipt {

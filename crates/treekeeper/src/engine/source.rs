@@ -119,6 +119,28 @@ impl RepositorySource {
         if let Some(here) = self.recalled(known) {
             return Ok(here);
         }
+        let shared = self
+            .known
+            .clone()
+            .filter(|it| it.is_shared() && self.asks_mirror_first);
+        let Some((shared, commit)) = shared.zip(self.revision.as_deref().and_then(Revision::parse)) else {
+            return self.ask_git(known);
+        };
+        let (root, relation) = shared.surveyed(known, &commit, || {
+            Ok((
+                self.ask_git(known)?.1,
+                self.related.as_ref().map(|(.., relation)| *relation),
+            ))
+        })?;
+        self.related = known
+            .deployed
+            .clone()
+            .zip(relation)
+            .map(|(from, it)| (from, commit.clone(), it));
+        Ok((commit, root))
+    }
+
+    fn ask_git(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
         (self.is_unfetched, self.related) = (false, None);
         if self.revision.is_none() && known.root.is_some() {
             let tip = self.mirror()?.look().map_err(failure)?;
@@ -162,7 +184,7 @@ impl RepositorySource {
     }
 
     /// Returns the mirror, opened if it wasn't yet.
-    fn mirror(&mut self) -> Result<&mut Mirror, Failure> {
+    pub(super) fn mirror(&mut self) -> Result<&mut Mirror, Failure> {
         Ok(match &mut self.mirror {
             Some(mirror) => mirror,
             none => {
@@ -210,6 +232,11 @@ impl RepositorySource {
         progress: &Arc<Progress>,
         expected: &Arc<ExpectedChildren>,
     ) -> Result<Answer, Failure> {
+        let shared = self
+            .known
+            .clone()
+            .filter(|it| it.is_shared() && !it.has(revision, &self.options.path));
+        let _turn = shared.as_ref().map(|shared| shared.reading.lock());
         if let Some(known) = self.known_tree(revision, rules) {
             return Ok(known);
         }

@@ -67,6 +67,20 @@ impl Mirror {
         Ok(count.map(|commits| Ahead { commits, tip, asked }))
     }
 
+    /// Returns a commit and up to `count` of its ancestors, each before its parents.
+    ///
+    /// # Errors
+    /// A git that can't be run, a damaged mirror.
+    pub fn ancestors(&mut self, tip: &Revision, count: usize) -> Result<Vec<Revision>, GitError> {
+        let limit = format!("--max-count={count}");
+        let arguments = ["rev-list", "--topo-order", &limit, tip.as_str(), "--"];
+        let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
+        Ok(String::from_utf8_lossy(&output)
+            .lines()
+            .filter_map(Revision::parse)
+            .collect())
+    }
+
     /// Returns how many commits `newer` has that `older` lacks; `None` if the mirror lacks one of the two.
     ///
     /// # Errors

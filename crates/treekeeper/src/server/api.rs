@@ -3,8 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, RawQuery, State};
+use axum::extract::{Path, Query, RawQuery};
 use axum::http::StatusCode;
 use axum::response::Response;
 use schemars::JsonSchema;
@@ -30,23 +31,23 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 
 /// Returns the published state of the cluster.
-pub(super) async fn status(State(site): State<Arc<Site>>) -> Response {
+pub(super) async fn status(Extension(site): Extension<Arc<Site>>) -> Response {
     answer::json(StatusCode::OK, &site.handle.snapshot().report)
 }
 
 /// Returns the hosts that are there, and those that are missing.
-pub(super) async fn hosts(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+pub(super) async fn hosts(Extension(site): Extension<Arc<Site>>, form: AskedForm) -> Response {
     ask_in(&site, Question::Hosts, form).await
 }
 
 /// Returns the audit log.
-pub(super) async fn audit(State(site): State<Arc<Site>>) -> Response {
+pub(super) async fn audit(Extension(site): Extension<Arc<Site>>) -> Response {
     ask(&site, Question::Audit).await
 }
 
 /// Returns an action, with its outcome once it has one.
 pub(super) async fn action(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     id: Result<Path<String>, PathRejection>,
 ) -> Response {
     let Ok(Path(id)) = id else {
@@ -59,7 +60,7 @@ pub(super) async fn action(
 }
 
 /// Returns what the daemon did and heard.
-pub(super) async fn activity(State(site): State<Arc<Site>>) -> Response {
+pub(super) async fn activity(Extension(site): Extension<Arc<Site>>) -> Response {
     answer::json(StatusCode::OK, &Reply::ok(site.handle.activity()))
 }
 
@@ -91,7 +92,7 @@ type AskedForm = Result<Query<Form>, QueryRejection>;
 
 /// Returns what a sync of the newest commit would do, or a rollback, or a restore.
 pub(super) async fn plan(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     RawQuery(query): RawQuery,
     planned: Result<Query<Planned>, QueryRejection>,
 ) -> Response {
@@ -113,18 +114,18 @@ pub(super) async fn plan(
 }
 
 /// Returns what others have changed since the deployed commit.
-pub(super) async fn drift(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+pub(super) async fn drift(Extension(site): Extension<Arc<Site>>, form: AskedForm) -> Response {
     ask_in(&site, Question::Drift, form).await
 }
 
 /// Returns the last deployments.
-pub(super) async fn history(State(site): State<Arc<Site>>, form: AskedForm) -> Response {
+pub(super) async fn history(Extension(site): Extension<Arc<Site>>, form: AskedForm) -> Response {
     ask_in(&site, Question::History, form).await
 }
 
 /// Returns what a deployment changed.
 pub(super) async fn deployment(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     number: Result<Path<u64>, PathRejection>,
     form: AskedForm,
 ) -> Response {
@@ -169,7 +170,7 @@ pub(super) struct Blamed {
 type Asked<T> = Result<Query<T>, QueryRejection>;
 
 /// Returns a page of the children of a znode.
-pub(super) async fn level(State(site): State<Arc<Site>>, page: Asked<Page>) -> Response {
+pub(super) async fn level(Extension(site): Extension<Arc<Site>>, page: Asked<Page>) -> Response {
     ask_about(&site, page, |page| {
         Ok((Question::Level(live_path(&page.place.path)?, page.after), false))
     })
@@ -177,7 +178,7 @@ pub(super) async fn level(State(site): State<Arc<Site>>, page: Asked<Page>) -> R
 }
 
 /// Returns a znode.
-pub(super) async fn znode(State(site): State<Arc<Site>>, place: Asked<Place>) -> Response {
+pub(super) async fn znode(Extension(site): Extension<Arc<Site>>, place: Asked<Place>) -> Response {
     ask_about(&site, place, |place| {
         Ok((Question::Znode(live_path(&place.path)?), false))
     })
@@ -185,7 +186,7 @@ pub(super) async fn znode(State(site): State<Arc<Site>>, place: Asked<Place>) ->
 }
 
 /// Returns where a znode comes from.
-pub(super) async fn blame(State(site): State<Arc<Site>>, blamed: Asked<Blamed>) -> Response {
+pub(super) async fn blame(Extension(site): Extension<Arc<Site>>, blamed: Asked<Blamed>) -> Response {
     ask_about(
         &site,
         blamed,
@@ -224,7 +225,7 @@ pub(super) struct Wanted {
 
 /// Returns the managed znodes that have a text in them.
 pub(super) async fn search(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     wanted: Result<Query<Wanted>, QueryRejection>,
 ) -> Response {
     match wanted {

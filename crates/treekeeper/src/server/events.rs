@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::State;
+use axum::Extension;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
@@ -32,11 +32,11 @@ struct Listener {
 }
 
 /// Returns the stream; one that was interrupted goes on after `Last-Event-ID`.
-pub(super) async fn events(State(site): State<Arc<Site>>, headers: HeaderMap) -> Response {
+pub(super) async fn events(Extension(site): Extension<Arc<Site>>, headers: HeaderMap) -> Response {
     let Ok(place) = Arc::clone(&site.streams).try_acquire_owned() else {
         return answer::refusal(StatusCode::SERVICE_UNAVAILABLE, "too many event streams", None);
     };
-    let changes = site.handle.changes();
+    let changes = site.changes();
     let mut reception = site.reception.clone();
     reception.mark_unchanged();
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());

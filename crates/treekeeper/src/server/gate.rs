@@ -6,6 +6,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use axum::Extension;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
@@ -21,8 +22,10 @@ use treekeeper_core::report::remedies::sentence;
 
 use super::hook::{self, Refusal};
 use super::oidc::Rejection;
+use super::prefix::ClusterPath;
 use super::sessions::{self, Login};
 use super::{Site, answer, browser};
+use crate::app::Problem;
 
 /// The largest body of a request.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
@@ -55,6 +58,34 @@ pub(super) enum Admits {
     May(Action),
 }
 
+/// The subject of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// One cluster, which must be named if there are several.
+    Cluster,
+    /// The cluster that is named, or else all.
+    Either,
+    /// All clusters; the route itself respects a caller's limits to stages.
+    Fleet,
+}
+
+impl Reach {
+    pub(super) fn of(path: &str) -> Reach {
+        const FLEET: [&str; 5] = [
+            "/fleet",
+            "/api/v1/fleet",
+            "/api/v1/approve",
+            "/api/v1/promote",
+            "/api/v1/openapi.json",
+        ];
+        match path {
+            "/" | "/metrics" | "/api/v1/events" => Reach::Either,
+            _ if FLEET.iter().any(|start| path.starts_with(start)) => Reach::Fleet,
+            _ => Reach::Cluster,
+        }
+    }
+}
+
 /// The address that a request comes from.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer(pub(super) IpAddr);
@@ -67,15 +98,25 @@ pub(super) struct Caller {
     pub(super) generation: u64,
 }
 
+impl Caller {
+    /// Returns whether the caller has any role in a stage; `None` stands for a cluster without one.
+    pub(super) fn sees(&self, stage: Option<&str>) -> bool {
+        self.holder
+            .as_ref()
+            .is_none_or(|holder| holder.within(stage).is_ok())
+    }
+}
+
 /// Answers a request if whoever sent it may have an answer.
 pub(super) async fn admit(
-    State((site, admits)): State<(Arc<Site>, Admits)>,
+    State((admits, reach)): State<(Admits, Reach)>,
+    Extension(site): Extension<Arc<Site>>,
     request: Request,
     next: Next,
 ) -> Response {
-    let generation = site.handle.changes().borrow().generation();
+    let generation = site.changes().borrow().generation();
     let (parts, body) = request.into_parts();
-    let caller = match admitted(&site, admits, &parts).await {
+    let caller = match admitted(&site, (admits, reach), &parts).await {
         Ok(holder) => Caller { holder, generation },
         Err(refused) => return *refused,
     };
@@ -113,7 +154,11 @@ fn peer_of(site: &Site, request: &Request) -> IpAddr {
 }
 
 /// Returns who sent a request, or its refusal.
-async fn admitted(site: &Site, admits: Admits, request: &Parts) -> Result<Option<Holder>, Box<Response>> {
+async fn admitted(
+    site: &Site,
+    (admits, reach): (Admits, Reach),
+    request: &Parts,
+) -> Result<Option<Holder>, Box<Response>> {
     let headers = &request.headers;
     let host = browser::host(&request.uri, headers).unwrap_or_default();
     let is_ours = browser::is_ours(host, site.address, &site.reception.borrow().hosts);
@@ -143,21 +188,20 @@ async fn admitted(site: &Site, admits: Admits, request: &Parts) -> Result<Option
     {
         return Err(elsewhere().into());
     }
-    permitted(site, shown, action).map_err(|refused| match admits {
+    permitted(site, shown, (action, reach)).map_err(|refused| match admits {
         Admits::Readers | Admits::Form(_)
             if request.method.is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
-            let asked = request
-                .uri
-                .path_and_query()
-                .map(|asked| asked.as_str())
-                .filter(|asked| *asked != "/");
-            Redirect::to(&super::form::address(
-                "/login",
-                &[("next", asked.unwrap_or_default())],
-            ))
-            .into_response()
-            .into()
+            let cluster = request
+                .extensions
+                .get::<ClusterPath>()
+                .cloned()
+                .unwrap_or_default();
+            let asked = cluster.0 + request.uri.path_and_query().map_or("", |asked| asked.as_str());
+            let asked = if asked == "/" { "" } else { &asked };
+            Redirect::to(&super::form::address("/login", &[("next", asked)]))
+                .into_response()
+                .into()
         }
         _ => refused.into(),
     })
@@ -209,16 +253,36 @@ fn bearer(line: &HeaderValue) -> Option<&str> {
 /// Returns who may do something, or the refusal.
 ///
 /// Wrong tokens of programs are not counted: nobody guesses 128 random bits, and all of them may come from one proxy.
-fn permitted(site: &Site, shown: Shown, action: Action) -> Result<Option<Holder>, Response> {
+fn permitted(
+    site: &Site,
+    shown: Shown,
+    (action, reach): (Action, Reach),
+) -> Result<Option<Holder>, Response> {
     let holder = match shown {
         Shown::Nothing => None,
         Shown::Token(Ok(holder)) | Shown::Cookie(holder) => Some(holder),
         Shown::Token(Err(Rejection::Invalid(reason))) => return Err(unauthorized(&reason)),
         Shown::Token(Err(other)) => return Err(answer::refusal(status_of(&other), &other.to_string(), None)),
     };
-    match judge(holder.as_ref(), action, &site.reception.borrow().tokens) {
-        Ok(()) => Ok(holder),
-        Err(denial @ Denial::Role { .. }) => {
+    let is_of_one = site.is_chosen && reach != Reach::Fleet;
+    let holder = holder.map(|it| {
+        if is_of_one {
+            it.within(site.cluster.stage.as_deref())
+        } else {
+            Ok(it)
+        }
+    });
+    let tokens = &site.reception.borrow().tokens;
+    match holder
+        .transpose()
+        .and_then(|holder| judge(holder.as_ref(), action, tokens).map(|()| holder))
+    {
+        Ok(_) if reach == Reach::Cluster && !site.is_chosen => {
+            let problem = Problem::usage("this daemon has several clusters, and the request names none");
+            Err(answer::problem(&problem.with_hint("pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below /clusters/NAME/")))
+        }
+        Ok(holder) => Ok(holder),
+        Err(denial @ (Denial::Role { .. } | Denial::Stage { .. })) => {
             Err(answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None))
         }
         Err(denial @ Denial::Unknown) => Err(unauthorized(&denial.to_string())),
@@ -234,7 +298,13 @@ impl Site {
             sessions::open(cookie, &reception.tokens, now).or_else(signed_on)
         });
         logins
-            .filter(|login| !self.handle.is_logged_out(&login.id))
+            .filter(|login| {
+                !self
+                    .fleet
+                    .clusters
+                    .iter()
+                    .any(|it| it.handle.is_logged_out(&login.id))
+            })
             .collect()
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::{RawQuery, State};
+use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
@@ -33,7 +33,7 @@ struct Login {
 }
 
 /// Returns the page that asks for a token.
-pub(super) async fn ask(State(site): State<Arc<Site>>, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn ask(Extension(site): Extension<Arc<Site>>, RawQuery(query): RawQuery) -> Response {
     page(
         &site,
         StatusCode::OK,
@@ -44,7 +44,7 @@ pub(super) async fn ask(State(site): State<Arc<Site>>, RawQuery(query): RawQuery
 
 /// Begins a session if the form has the token of somebody.
 pub(super) async fn begin(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(Peer(peer)): Extension<Peer>,
     Extension(prefix): Extension<Prefix>,
     headers: HeaderMap,
@@ -92,14 +92,19 @@ pub(super) fn next(fields: &[(String, String)]) -> &str {
 
 /// Ends the session of a browser.
 pub(super) async fn end(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(prefix): Extension<Prefix>,
     headers: HeaderMap,
 ) -> Response {
+    // Every replica reads every cluster, so one that is reachable is enough.
+    let mut handles = site.fleet.clusters.iter().map(|cluster| &cluster.handle);
+    let handle = handles
+        .find(|handle| handle.snapshot().away.is_none())
+        .unwrap_or(&site.handle);
     join_all(
         site.logins(&headers)
             .into_iter()
-            .map(|login| site.handle.log_out(login.id)),
+            .map(|login| handle.log_out(login.id)),
     )
     .await;
     let cookie = browser::cookie(&identity(&site, &headers, &prefix), "", 0);
@@ -112,7 +117,7 @@ pub(super) fn identity(site: &Site, headers: &HeaderMap, prefix: &Prefix) -> Str
         "{:?}{} {}",
         headers.get(header::HOST),
         prefix.0,
-        site.reception.borrow().cluster
+        site.reception.borrow().title
     )
 }
 

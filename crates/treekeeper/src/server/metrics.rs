@@ -1,5 +1,6 @@
 //! Metrics in the OpenMetrics text format. Labels are bounded: never a path, a commit or a message.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::AtomicU64;
 
@@ -11,12 +12,13 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
+use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
 
 use super::Hooks;
-use crate::controller::{Measures, Snapshot};
+use crate::controller::{GitMeasures, Measures, Snapshot};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -70,12 +72,13 @@ impl Requests {
 
 /// Everything that is measured.
 pub(super) struct Measured<'a> {
-    pub(super) snapshot: &'a Snapshot,
-    pub(super) measures: &'a Measures,
+    /// Each with its name.
+    pub(super) clusters: Vec<(&'a str, Snapshot, &'a Measures)>,
+    /// Whether the metrics of a cluster have its name as a label.
+    pub(super) is_fleet: bool,
+    pub(super) git: &'a GitMeasures,
     pub(super) hooks: &'a Hooks,
     pub(super) requests: &'a Requests,
-    /// The cluster's name.
-    pub(super) cluster: &'a str,
 }
 
 impl Measured<'_> {
@@ -86,10 +89,7 @@ impl Measured<'_> {
     pub(super) fn text(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("treekeeper");
         self.identity(&mut registry);
-        condition(&mut registry, self.snapshot);
-        hosts(&mut registry, &self.snapshot.report);
-        looks(&mut registry, self.snapshot);
-        self.measures.register(&mut registry);
+        self.git.register(&mut registry);
         let webhooks = self.hooks.counted.clone();
         registry.register("webhook", "Webhooks, by outcome", webhooks);
         registry.register(
@@ -97,9 +97,19 @@ impl Measured<'_> {
             "Requests, by route and status",
             self.requests.0.clone(),
         );
-        let mut text = String::new();
-        encode(&mut text, &registry)?;
-        Ok(text)
+        let mut texts = vec![encoded(&registry)?];
+        for (name, snapshot, measures) in &self.clusters {
+            let label = self
+                .is_fleet
+                .then(|| ("cluster".into(), (*name).to_owned().into()));
+            let mut registry = Registry::with_prefix_and_labels("treekeeper", label.into_iter());
+            condition(&mut registry, snapshot);
+            hosts(&mut registry, &snapshot.report);
+            looks(&mut registry, snapshot);
+            measures.register(&mut registry);
+            texts.push(encoded(&registry)?);
+        }
+        Ok(merged(&texts))
     }
 
     fn identity(&self, registry: &mut Registry) {
@@ -108,10 +118,37 @@ impl Measured<'_> {
         build.get_or_create(&VersionLabel { version }).set(1);
         registry.register("build_info", "The version of treekeeper", build);
         let info = Family::<ClusterLabel, Gauge>::default();
-        let cluster = self.cluster.to_owned();
-        info.get_or_create(&ClusterLabel { cluster }).set(1);
+        for (name, ..) in &self.clusters {
+            info.get_or_create(&ClusterLabel {
+                cluster: (*name).to_owned(),
+            })
+            .set(1);
+        }
         registry.register("cluster_info", "The cluster's name", info);
     }
+}
+
+fn encoded(registry: &Registry) -> Result<String, fmt::Error> {
+    let mut text = String::new();
+    encode(&mut text, registry)?;
+    Ok(text)
+}
+
+/// Joins the texts of several registries: OpenMetrics allows each family only once.
+fn merged(texts: &[String]) -> String {
+    let mut families: BTreeMap<&str, String> = BTreeMap::new();
+    for family in texts
+        .iter()
+        .flat_map(|text| text.trim_end_matches("# EOF\n").split("# HELP ").skip(1))
+    {
+        let head = family.split_inclusive('\n').take(2).map(str::len).sum();
+        let (head, samples) = family.split_at(head);
+        families.entry(head).or_default().push_str(samples);
+    }
+    let families = families
+        .iter()
+        .map(|(head, samples)| format!("# HELP {head}{samples}"));
+    families.collect::<String>() + "# EOF\n"
 }
 
 fn gauge(registry: &mut Registry, name: &str, help: &str, value: impl TryInto<i64>) {
@@ -161,6 +198,15 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         blocked,
     );
     drift(registry, &report.drift);
+    if let Some(verdict) = &report.verdict {
+        let has_failed = i64::from(verdict.state == VerdictState::Failed);
+        gauge(
+            registry,
+            "deployment_failed",
+            "Whether the newest deployment has failed",
+            has_failed,
+        );
+    }
     if let Some(behind) = report.behind {
         gauge(
             registry,
@@ -268,12 +314,13 @@ mod tests {
         let requests = Requests::default();
         requests.count("/metrics", StatusCode::OK);
         hooks.judge(&HeaderMap::new(), b"", 0);
+        let measures = Measures::of_everything();
         let measured = Measured {
-            snapshot,
-            measures: &Measures::of_everything(),
+            clusters: vec![("production", snapshot.clone(), &measures)],
+            is_fleet: false,
+            git: &measures.git,
             hooks: &hooks,
             requests: &requests,
-            cluster: "production",
         };
         measured.text().unwrap()
     }

@@ -10,6 +10,7 @@ mod assets;
 mod browser;
 mod connections;
 mod events;
+mod fleet;
 mod form;
 mod gate;
 mod hook;
@@ -29,6 +30,7 @@ mod sign_on;
 mod tls;
 
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,7 +46,7 @@ use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::access::Tokens;
 
-use crate::controller::{Handle, Reader};
+use crate::controller::{Changes, Cluster, Fleet, Handle, Reader};
 
 use gate::Peer;
 use limits::Limiter;
@@ -72,8 +74,8 @@ const MISTAKES_MAX: u32 = 10;
 /// Whom the server answers, and what it says of itself, as the configuration has it now.
 #[derive(Clone)]
 pub struct Reception {
-    /// The cluster's name.
-    pub cluster: String,
+    /// The name of the cluster, or of the fleet.
+    pub title: String,
     /// Those who are known.
     pub tokens: Tokens,
     /// Single sign-on, if it is configured.
@@ -86,13 +88,11 @@ pub struct Reception {
     pub has_open_metrics: bool,
     /// The certificate; without one, plain HTTP.
     pub tls: Option<Tls>,
-    /// Whoever looks up what is asked.
-    pub reader: Arc<Reader>,
+    pub fleet: Arc<Fleet>,
 }
 
-/// What the server answers with.
-pub struct Site {
-    handle: Handle,
+/// The state that all requests share.
+pub struct Server {
     hooks: Hooks,
     address: SocketAddr,
     reception: watch::Receiver<Reception>,
@@ -103,16 +103,53 @@ pub struct Site {
     mistakes: Limiter,
 }
 
+/// The server as one request sees it: with the cluster that the request is about.
+struct Site {
+    server: Arc<Server>,
+    fleet: Arc<Fleet>,
+    /// The first cluster, unless one `is_chosen`.
+    cluster: Arc<Cluster>,
+    handle: Handle,
+    /// Whether the request names a cluster, or there is only one.
+    is_chosen: bool,
+}
+
+impl Deref for Site {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
+
 impl Site {
-    /// Returns the site of a daemon at its address.
-    pub fn new(
-        handle: Handle,
-        hooks: Hooks,
-        address: SocketAddr,
-        reception: watch::Receiver<Reception>,
-    ) -> Site {
-        Site {
-            handle,
+    fn reader(&self) -> Arc<Reader> {
+        Arc::clone(&self.cluster.reader)
+    }
+
+    /// Returns the changes of the chosen cluster, or else of the fleet's view.
+    fn changes(&self) -> watch::Receiver<Changes> {
+        if self.is_chosen {
+            self.handle.changes()
+        } else {
+            self.fleet.promoter.changes()
+        }
+    }
+
+    /// Returns the chosen cluster, or else all of them.
+    fn clusters(&self) -> &[Arc<Cluster>] {
+        if self.is_chosen {
+            std::slice::from_ref(&self.cluster)
+        } else {
+            &self.fleet.clusters
+        }
+    }
+}
+
+impl Server {
+    /// Returns the server of a daemon at its address.
+    pub fn new(hooks: Hooks, address: SocketAddr, reception: watch::Receiver<Reception>) -> Server {
+        Server {
             hooks,
             address,
             reception,
@@ -126,14 +163,10 @@ impl Site {
     fn oidc(&self) -> Option<Arc<Oidc>> {
         self.reception.borrow().oidc.clone()
     }
-
-    fn reader(&self) -> Arc<Reader> {
-        Arc::clone(&self.reception.borrow().reader)
-    }
 }
 
 /// Serves until `cancel` is cancelled. Connections that are open then are closed.
-pub async fn serve(listener: TcpListener, site: Site, cancel: &CancellationToken) {
+pub async fn serve(listener: TcpListener, site: Server, cancel: &CancellationToken) {
     let site = Arc::new(site);
     let (own, cancel) = (Arc::clone(&site), cancel.clone());
     // A task of its own: the caller's thread compares entire trees, and no connection is to wait for that.
@@ -141,10 +174,9 @@ pub async fn serve(listener: TcpListener, site: Site, cancel: &CancellationToken
     if let Err(Ok(panic)) = accepting.await.map_err(JoinError::try_into_panic) {
         std::panic::resume_unwind(panic);
     }
-    site.reader().close().await;
 }
 
-async fn accept(listener: TcpListener, site: &Arc<Site>, cancel: &CancellationToken) {
+async fn accept(listener: TcpListener, site: &Arc<Server>, cancel: &CancellationToken) {
     let routes = routes::routes(site);
     let connections = connections::Connections::default();
     loop {

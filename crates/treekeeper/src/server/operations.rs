@@ -1,6 +1,6 @@
 //! The operations of the API. Each is one entry, which both routes its requests and describes it in OpenAPI.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use axum::Extension;
 use axum::handler::Handler;
@@ -15,6 +15,8 @@ use treekeeper_core::report::audit::{ActionReport, AuditReport};
 use treekeeper_core::report::blame::BlameReport;
 use treekeeper_core::report::daemon::DaemonReport;
 use treekeeper_core::report::ending::Ending;
+use treekeeper_core::report::fleet::FleetReport;
+use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::history::{HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
@@ -24,10 +26,10 @@ use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
 use super::api::{self, Form, WithCommits, WithText};
 use super::openapi::{Operation, document};
 use super::prefix::Prefix;
-use super::{Site, answer, events, orders};
+use super::{answer, events, fleet, orders};
 
 /// An operation, and what answers it.
-type Entry = (Operation, MethodRouter<Arc<Site>>);
+type Entry = (Operation, MethodRouter);
 
 type Plan = WithText<WithPlan<Ending>>;
 type Ordered = Reply<Maybe<ActionReport<'static>, Messages>>;
@@ -104,6 +106,10 @@ fn readings() -> Vec<Entry> {
             "The audit log: the last 1,000 actions"),
         reading::<Identified, Ordered, _>("/api/v1/actions/{id}", "serve-order", api::action,
             "An action and its outcome"),
+        reading::<Nothing, Reply<FleetReport>, _>("/api/v1/fleet", "fleet", fleet::view,
+            "Every stage and cluster; the routes of one cluster are also below /api/v1/clusters/NAME"),
+        reading::<fleet::Planned, Reply<FleetPlan>, _>("/api/v1/fleet/plan", "fleet-plan", fleet::plan,
+            "The plans of a commit in all clusters, with identical ones folded"),
         reading::<Nothing, Map<String, Value>, _>("/api/v1/openapi.json", "openapi", openapi,
             "This OpenAPI description"),
         events,
@@ -129,13 +135,16 @@ fn actions() -> Vec<Entry> {
         action::<orders::Drain, _>("/api/v1/drain", Action::Drain, orders::drain, "Take a host out of service"),
         action::<orders::RemoveHost, _>("/api/v1/remove-host", Action::Drain, orders::remove_host,
             "Remove a host from the roster"),
+        action::<fleet::Granted, _>("/api/v1/approve", Action::Approve, fleet::approve, "Approve one commit for a stage"),
+        action::<fleet::Granted, _>("/api/v1/promote", Action::Promote, fleet::promote,
+            "Send a commit to a stage without waiting for its gates"),
     ]
 }
 
 fn reading<Query: JsonSchema, Answer: JsonSchema, T: 'static>(
     path: &'static str,
     answer: &'static str,
-    handler: impl Handler<T, Arc<Site>>,
+    handler: impl Handler<T, ()>,
     summary: &'static str,
 ) -> Entry {
     let operation = Operation {
@@ -151,7 +160,7 @@ fn reading<Query: JsonSchema, Answer: JsonSchema, T: 'static>(
 fn action<Body: JsonSchema, T: 'static>(
     path: &'static str,
     action: Action,
-    handler: impl Handler<T, Arc<Site>>,
+    handler: impl Handler<T, ()>,
     summary: &'static str,
 ) -> Entry {
     let operation = Operation {

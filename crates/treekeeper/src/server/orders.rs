@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use schemars::JsonSchema;
@@ -26,7 +25,7 @@ use crate::app::znode_path::znode_path;
 use crate::controller::{Hold, Order, Submitted, What};
 
 /// The longest reason.
-const REASON_MAX: usize = 1_000;
+pub(super) const REASON_MAX: usize = 1_000;
 
 /// An order, its reason, and what it needs a role for besides its route.
 struct Wish {
@@ -192,7 +191,7 @@ pub(super) struct Heal {
 #[derive(Clone, Debug)]
 pub(super) struct Given(pub(super) String);
 
-pub(super) type Sent = (State<Arc<Site>>, Extension<Caller>, Bytes);
+pub(super) type Sent = (Extension<Arc<Site>>, Extension<Caller>, Bytes);
 
 /// Deploys the newest commit.
 pub(super) async fn sync(sent: Sent) -> Response {
@@ -371,28 +370,34 @@ fn hold(pause: &Pause) -> Result<Hold, Problem> {
     })
 }
 
-/// Takes an order from whoever may give it.
-async fn take<T: DeserializeOwned>(
-    (State(site), Extension(Caller { holder, .. }), body): Sent,
-    meant: impl FnOnce(T) -> Result<Wish, Problem>,
-) -> Response {
-    let body = if body.is_empty() { b"{}" } else { &body[..] };
+/// Parses the body of an action.
+pub(super) fn parsed<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     // Fields without their names, in a list, are not what is described.
-    let fields = serde_json::from_slice::<Map<String, Value>>(body);
-    let wish = fields
+    let fields = serde_json::from_slice::<Map<String, Value>>(if body.is_empty() { b"{}" } else { body });
+    fields
         .and_then(|fields| serde_json::from_value(Value::Object(fields)))
         .map_err(misshapen)
-        .and_then(meant);
+}
+
+/// Refuses a reason that is too long for the audit log.
+pub(super) fn check_reason(reason: Option<&str>) -> Result<(), Problem> {
+    match reason.is_some_and(|reason| reason.chars().count() > REASON_MAX) {
+        true => Err(Problem::usage("the reason is longer than 1,000 characters")),
+        false => Ok(()),
+    }
+}
+
+/// Takes an order from whoever may give it.
+async fn take<T: DeserializeOwned>(
+    (Extension(site), Extension(Caller { holder, .. }), body): Sent,
+    meant: impl FnOnce(T) -> Result<Wish, Problem>,
+) -> Response {
+    let wish = parsed(&body).and_then(meant);
+    let wish = wish.and_then(|wish| check_reason(wish.reason.as_deref()).map(|()| wish));
     let Wish { what, reason, needs } = match wish {
         Ok(wish) => wish,
         Err(problem) => return answer::problem(&problem),
     };
-    if reason
-        .as_ref()
-        .is_some_and(|reason| reason.chars().count() > REASON_MAX)
-    {
-        return answer::problem(&Problem::usage("the reason is longer than 1,000 characters"));
-    }
     let denied =
         needs.and_then(|action| judge(holder.as_ref(), action, &site.reception.borrow().tokens).err());
     if let Some(denial) = denied {

@@ -1,6 +1,7 @@
-//! The dashboard below a path of a reverse proxy, such as `/treekeeper`.
+//! The prefixes of a path: that of a reverse proxy, such as `/treekeeper`, and that of a cluster.
 //!
-//! Routes and pages know nothing of it: it is taken off each request, and put before the links and redirects of each answer.
+//! Routes and pages know nothing of them: they are taken off each request, and put before the links and redirects of
+//! each answer.
 
 use std::sync::Arc;
 
@@ -9,43 +10,105 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use treekeeper_core::access::is_fleet_name;
 
-use super::Site;
+use super::{Server, Site};
 use crate::app::serve::base_path;
+
+/// The beginnings of the paths that are the same for all clusters.
+const SHARED: [&str; 4] = ["/login", "/logout", "/fleet", "/clusters/"];
 
 /// Where browsers see the dashboard: empty, or a path without a slash at its end.
 #[derive(Clone, Debug)]
 pub(super) struct Prefix(pub(super) String);
 
-/// Answers a request below the configured path, else below the one that the proxy names.
-pub(super) async fn below(State(site): State<Arc<Site>>, mut request: Request, next: Next) -> Response {
-    let mut prefix = site.reception.borrow().base_path.clone();
+/// The path below which the pages of the chosen cluster were requested; empty for none.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClusterPath(pub(super) String);
+
+/// Answers a request below the configured path, else below the one that the proxy names, for the cluster that it names.
+pub(super) async fn below(State(server): State<Arc<Server>>, mut request: Request, next: Next) -> Response {
+    let mut prefix = server.reception.borrow().base_path.clone();
     if prefix.is_empty() {
         let named = request.headers().get("x-forwarded-prefix");
         prefix = named
             .and_then(|named| base_path(named.to_str().ok()?))
             .unwrap_or_default();
-    } else if let Some(rest) = request
-        .uri()
-        .path_and_query()
-        .and_then(|target| target.as_str().strip_prefix(&prefix))
-        && (rest.is_empty() || rest.starts_with(['/', '?']))
-        && let Ok(target) = format!("/{}", rest.trim_start_matches('/')).parse()
-    {
-        // The proxy has not taken it off.
-        *request.uri_mut() = target;
+    } else {
+        // The proxy may not have taken it off.
+        replace_start(&mut request, &prefix, "");
     }
+    let (site, cluster) = choose(server, &mut request);
+    request.extensions_mut().insert(Arc::new(site));
     request.extensions_mut().insert(Prefix(prefix.clone()));
+    request.extensions_mut().insert(cluster.clone());
     let response = next.run(request).await;
-    if prefix.is_empty() {
+    if prefix.is_empty() && cluster.0.is_empty() {
         return response;
     }
+    let moved = |path: &str| {
+        let is_shared = SHARED.iter().any(|start| path.starts_with(start));
+        format!("{prefix}{}{path}", if is_shared { "" } else { &cluster.0 })
+    };
+    relinked(response, moved).await
+}
+
+/// Takes `/clusters/NAME` out of a request's path; an unknown name stays, and matches no route.
+fn choose(server: Arc<Server>, request: &mut Request) -> (Site, ClusterPath) {
+    let fleet = Arc::clone(&server.reception.borrow().fleet);
+    let path = request.uri().path().to_owned();
+    let api = if path.starts_with("/api/v1/") {
+        "/api/v1"
+    } else {
+        ""
+    };
+    let name = path[api.len()..]
+        .strip_prefix("/clusters/")
+        .and_then(|rest| rest.split('/').next());
+    let named = fleet
+        .clusters
+        .iter()
+        .find(|cluster| Some(&cluster.name[..]) == name && is_fleet_name(&cluster.name));
+    let mut pages = ClusterPath::default();
+    if let Some(cluster) = named {
+        let own = format!("/clusters/{}", cluster.name);
+        replace_start(request, &format!("{api}{own}"), api);
+        pages.0 = if api.is_empty() { own } else { String::new() };
+    }
+    let cluster = Arc::clone(named.unwrap_or(&fleet.clusters[0]));
+    let is_chosen = named.is_some() || fleet.clusters.len() == 1;
+    (
+        Site {
+            server,
+            handle: cluster.handle.clone(),
+            cluster,
+            fleet,
+            is_chosen,
+        },
+        pages,
+    )
+}
+
+fn replace_start(request: &mut Request, old: &str, new: &str) {
+    if let Some(rest) = request
+        .uri()
+        .path_and_query()
+        .and_then(|target| target.as_str().strip_prefix(old))
+        && (rest.is_empty() || rest.starts_with(['/', '?']))
+        && let Ok(target) = format!("{new}/{}", rest.trim_start_matches('/')).parse()
+    {
+        *request.uri_mut() = target;
+    }
+}
+
+/// Returns a response whose redirect and links are `moved`, which keeps whatever follows the start of a path.
+async fn relinked(response: Response, moved: impl Fn(&str) -> String) -> Response {
     let (mut parts, body) = response.into_parts();
     if let Some(location) = parts.headers.get_mut(header::LOCATION)
-        && location.as_bytes().starts_with(b"/")
-        && let Ok(moved) = HeaderValue::from_bytes(&[prefix.as_bytes(), location.as_bytes()].concat())
+        && let Some(path) = location.to_str().ok().filter(|path| path.starts_with('/'))
+        && let Ok(new) = HeaderValue::from_str(&moved(path))
     {
-        *location = moved;
+        *location = new;
     }
     if parts
         .headers
@@ -58,10 +121,22 @@ pub(super) async fn below(State(site): State<Arc<Site>>, mut request: Request, n
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     // Templates escape the quotes in users' text, so this finds only our own attributes.
-    let moved = |page: String, name| page.replace(&format!(" {name}=\"/"), &format!(" {name}=\"{prefix}/"));
+    let relink = |page: String, name| {
+        let start = format!(" {name}=\"");
+        let mut pieces = page.split(&start);
+        let first = pieces.next().unwrap_or_default().to_owned();
+        pieces.fold(first, |page, rest| {
+            page + &start
+                + &if rest.starts_with('/') {
+                    moved(rest)
+                } else {
+                    rest.to_owned()
+                }
+        })
+    };
     let page = ["href", "src", "action"]
         .into_iter()
-        .fold(String::from_utf8_lossy(&page).into_owned(), moved);
+        .fold(String::from_utf8_lossy(&page).into_owned(), relink);
     parts.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(parts, Body::from(page))
 }

@@ -3,25 +3,25 @@
 use std::sync::Arc;
 
 use axum::extract::{RawQuery, Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
-use axum::{Router, middleware};
+use axum::{Extension, Router, middleware};
 use treekeeper_core::access::Action;
 
-use super::gate::{Admits, admit};
+use super::gate::{Admits, Caller, Reach, admit};
 use super::metrics::{self, Measured};
 use super::pages::orders::ACTS;
 use super::pages::refused::for_people;
-use super::{Site, answer, assets, hook, login, operations, pages, prefix, sign_on};
+use super::{Server, Site, answer, assets, hook, login, operations, pages, prefix, sign_on};
 
 /// What a page may do: use what this server sends, and nothing else.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Every route: its path, whom it answers, and what does.
-fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
+fn table() -> Vec<(&'static str, Admits, MethodRouter)> {
     let forms = ACTS.into_iter().map(|act| {
         let methods = get(pages::orders::ask).post(pages::orders::give);
         (act.address, Admits::Form(act.action), methods)
@@ -36,7 +36,13 @@ fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
         ("/login/oidc", Admits::SigningOn, get(sign_on::begin)),
         ("/login/callback", Admits::SigningOn, get(sign_on::callback)),
         ("/logout", Admits::Strangers, post(login::end)),
-        ("/", Admits::Readers, get(pages::overview::overview)),
+        ("/", Admits::Readers, get(pages::fleet::front)),
+        ("/fleet", Admits::Readers, get(pages::fleet::fleet)),
+        (
+            "/fleet/approve",
+            Admits::Form(Action::Approve),
+            get(pages::fleet::review).post(pages::fleet::approve),
+        ),
         ("/plan", Admits::Readers, get(pages::plan::plan)),
         ("/drift", Admits::Readers, get(pages::plan::drift)),
         ("/tree", Admits::Readers, get(pages::tree::tree)),
@@ -55,18 +61,17 @@ fn table() -> Vec<(&'static str, Admits, MethodRouter<Arc<Site>>)> {
 }
 
 /// Returns all routes behind their gates.
-pub(super) fn routes(site: &Arc<Site>) -> Router {
-    let gate = |admits| middleware::from_fn_with_state((Arc::clone(site), admits), admit);
+pub(super) fn routes(site: &Arc<Server>) -> Router {
+    let gate = |admits, reach| middleware::from_fn_with_state((admits, reach), admit);
     let mut router = Router::new();
     for (path, admits, methods) in table() {
         let counted = middleware::from_fn_with_state((Arc::clone(site), path), count);
-        router = router.route(path, methods.layer(gate(admits)).layer(counted));
+        router = router.route(path, methods.layer(gate(admits, Reach::of(path))).layer(counted));
     }
     let router = router
-        .fallback_service(any(nothing).layer(gate(Admits::May(Action::Read))))
-        .layer(middleware::from_fn_with_state(Arc::clone(site), for_people))
-        .layer(middleware::map_response(hardened))
-        .with_state(Arc::clone(site));
+        .fallback_service(any(nothing).layer(gate(Admits::May(Action::Read), Reach::Fleet)))
+        .layer(middleware::from_fn(for_people))
+        .layer(middleware::map_response(hardened));
     // A layer of the router itself would come after the choice of the route.
     Router::new()
         .fallback_service(router)
@@ -75,7 +80,7 @@ pub(super) fn routes(site: &Arc<Site>) -> Router {
 
 /// Counts how a route answers.
 async fn count(
-    State((site, path)): State<(Arc<Site>, &'static str)>,
+    State((site, path)): State<(Arc<Server>, &'static str)>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -100,20 +105,32 @@ async fn hardened(mut response: Response) -> Response {
     response
 }
 
-async fn nothing() -> Response {
+async fn nothing(uri: Uri) -> Response {
+    if uri.path().trim_start_matches("/api/v1").starts_with("/clusters/") {
+        let hint = "`treekeeper fleet` lists the clusters";
+        return answer::refusal(
+            StatusCode::NOT_FOUND,
+            "this daemon has no such cluster",
+            Some(hint),
+        );
+    }
     answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }
 
-async fn live(State(site): State<Arc<Site>>) -> Response {
-    match site.handle.is_alive() {
+async fn live(Extension(site): Extension<Arc<Site>>) -> Response {
+    match site.clusters().iter().all(|cluster| cluster.handle.is_alive()) {
         true => "ok\n".into_response(),
         false => (StatusCode::SERVICE_UNAVAILABLE, "the daemon is unresponsive\n").into_response(),
     }
 }
 
 /// Git that is away is said, and is no reason to send nobody here: the last good tree stays.
-async fn ready(State(site): State<Arc<Site>>, RawQuery(query): RawQuery) -> Response {
-    let snapshot = site.handle.snapshot();
+async fn ready(Extension(site): Extension<Arc<Site>>, RawQuery(query): RawQuery) -> Response {
+    // One readable cluster is enough: the dashboard is needed most when others are down.
+    let snapshots = site.clusters().iter().map(|cluster| cluster.handle.snapshot());
+    let snapshot = snapshots
+        .min_by_key(|it| it.away.is_some() || it.report.observed_at.is_none())
+        .unwrap_or_default();
     let cluster = match (&snapshot.away, &snapshot.report.observed_at) {
         (Some(why), _) => Some(why.clone()),
         (None, None) => Some("the cluster has not been read yet".to_owned()),
@@ -136,14 +153,25 @@ async fn ready(State(site): State<Arc<Site>>, RawQuery(query): RawQuery) -> Resp
     (status, text).into_response()
 }
 
-async fn measured(State(site): State<Arc<Site>>) -> Response {
+async fn measured(Extension(site): Extension<Arc<Site>>, Extension(caller): Extension<Caller>) -> Response {
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
+    let is_fleet = !site.fleet.sources.is_empty();
+    let clusters = site
+        .clusters()
+        .iter()
+        .filter(|cluster| caller.sees(cluster.stage.as_deref()));
     let measured = Measured {
-        snapshot: &site.handle.snapshot(),
-        measures: site.handle.measures(),
+        clusters: clusters
+            .map(|it| (&it.name[..], it.handle.snapshot(), it.handle.measures()))
+            .collect(),
+        is_fleet,
+        git: if is_fleet {
+            &site.fleet.git
+        } else {
+            &site.handle.measures().git
+        },
         hooks: &site.hooks,
         requests: &site.answered,
-        cluster: &site.reception.borrow().cluster,
     };
     match measured.text() {
         Ok(text) => (kind, text).into_response(),

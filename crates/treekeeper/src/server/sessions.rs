@@ -46,18 +46,19 @@ pub(super) fn open(cookie: &str, tokens: &Tokens, now: i64) -> Option<Login> {
     })
 }
 
-/// Returns the cookie of a new login with OpenID Connect, which holds only the name and the role.
+/// Returns the cookie of a new login with OpenID Connect, which holds only the name and the roles.
 pub(super) fn seal_holder(holder: &Holder, oidc: &Oidc, now: i64) -> Option<String> {
-    let text = serde_json::to_string(&(&holder.name, holder.role)).ok()?;
+    let text = serde_json::to_string(&(&holder.name, holder.role, &holder.limits)).ok()?;
     encrypt(&oidc.key(SIGNED_ON), &text, now, SESSION_MAX)
 }
 
 /// Returns the login of a cookie from [`seal_holder`], if it has not expired.
 pub(super) fn open_holder(cookie: &str, oidc: &Oidc, now: i64) -> Option<Login> {
     let (text, id) = decrypt(&oidc.key(SIGNED_ON), cookie, now)?;
-    let (name, role) = serde_json::from_str(&text).ok()?;
+    let unlimited = || serde_json::from_str(&text).map(|(name, role)| (name, role, Vec::new()));
+    let (name, role, limits) = serde_json::from_str(&text).or_else(|_| unlimited()).ok()?;
     Some(Login {
-        holder: Holder { name, role },
+        holder: Holder { name, role, limits },
         id,
     })
 }
@@ -99,6 +100,7 @@ mod tests {
         let holder = Holder {
             name: "ada".to_owned(),
             role: Role::Admin,
+            limits: Vec::new(),
         };
         let new = NewToken::new(&holder, [byte; 16]).unwrap();
         (new.token, Tokens::parse(&new.line).unwrap())

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::{RawQuery, State};
+use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use ring::rand::{SystemRandom, generate};
@@ -39,7 +39,7 @@ struct SignedOn {
 
 /// Sends the browser to the provider.
 pub(super) async fn begin(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(prefix): Extension<Prefix>,
     uri: Uri,
     headers: HeaderMap,
@@ -79,7 +79,7 @@ pub(super) async fn begin(
 
 /// Finishes a sign-in that this browser has begun.
 pub(super) async fn callback(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(Peer(peer)): Extension<Peer>,
     Extension(prefix): Extension<Prefix>,
     RawQuery(query): RawQuery,

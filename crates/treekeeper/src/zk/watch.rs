@@ -13,6 +13,7 @@ use treekeeper_core::model::audit::AUDIT_PATH;
 use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::cluster::ROSTER_PATH;
 use treekeeper_core::model::pauses::PAUSES_PATH;
+use treekeeper_core::promotion::LEDGER_PATH;
 use treekeeper_core::reconciler::LOGOUTS_PATH;
 use treekeeper_core::reconciler::election::LEADER_PATH;
 use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_PATH};
@@ -216,7 +217,7 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &Watched) {
 
 /// Returns whether one of treekeeper's own znodes concerns a daemon.
 fn is_call(path: &str) -> bool {
-    [LEADER_PATH, REQUESTS_PATH, PAUSES_PATH, LOGOUTS_PATH]
+    [LEADER_PATH, REQUESTS_PATH, PAUSES_PATH, LOGOUTS_PATH, LEDGER_PATH]
         .iter()
         .any(|own| path.starts_with(own))
 }

@@ -73,6 +73,8 @@ impl Replica {
             syncer: configuration.syncer(connection, None, name.to_owned()).unwrap(),
             repository: configuration.repository().unwrap(),
             schedule,
+            health: None,
+            membership: None,
         };
         let (daemon, handle, _) = Daemon::new(settings);
         let cancel = CancellationToken::new();

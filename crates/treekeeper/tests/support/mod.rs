@@ -8,6 +8,7 @@
 #![allow(dead_code, unused_imports, clippy::unwrap_used)]
 
 pub mod cases;
+pub mod fleet;
 pub mod foreground;
 pub mod in_process;
 pub mod keys;

@@ -110,7 +110,7 @@ fn check(key: &str, value: Value) -> Result<(), String> {
 }
 
 /// Puts a value where its key belongs.
-fn insert(table: &mut Table, key: &str, value: Value) {
+pub(super) fn insert(table: &mut Table, key: &str, value: Value) {
     match key.split_once('.') {
         None => {
             table.insert(key.to_owned(), value);

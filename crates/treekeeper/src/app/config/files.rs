@@ -72,19 +72,13 @@ pub fn read_text(path: &Path) -> Result<String, Problem> {
     read_clean(path).map_err(configuration)
 }
 
-/// Reads the configuration: the named file, else the user's layered on the system's; and the environment on top.
+/// Reads the existing files and the environment, lowest precedence first.
+///
+/// The named file replaces the user's and the system's.
 ///
 /// # Errors
 /// A named file that does not exist; any file that does not parse or has unknown keys; a variable with a value that its
 /// key does not take.
-pub fn read(overrides: &Overrides) -> Result<Config, Problem> {
-    joined(&layers(overrides)?)
-}
-
-/// Reads the existing files and the environment, lowest precedence first.
-///
-/// # Errors
-/// See [`read`].
 pub fn layers(overrides: &Overrides) -> Result<Vec<Layer>, Problem> {
     let is_named = named(overrides).is_some();
     let exists = |path: &PathBuf| is_named || path.exists();
@@ -135,7 +129,7 @@ pub fn joined(layers: &[Layer]) -> Result<Config, Problem> {
 /// Returns the `[auth]` section of a file as written.
 ///
 /// # Errors
-/// See [`read`] for a named file.
+/// See [`layers`] for a named file.
 pub fn auth(path: &Path) -> Result<Option<toml::Value>, Problem> {
     Ok(table(path)?.remove("auth"))
 }
@@ -266,7 +260,8 @@ mod tests {
         };
         let wrong = |text: &str| {
             std::fs::write(&file, text).unwrap();
-            read(&named(&file)).unwrap_err().to_string()
+            let read = layers(&named(&file)).and_then(|layers| joined(&layers));
+            read.unwrap_err().to_string()
         };
         for section in [
             "[webhook]\nsecret",

@@ -10,6 +10,7 @@ pub enum Source {
 }
 
 /// What one source sets.
+#[derive(Clone)]
 pub struct Layer {
     pub source: Source,
     pub table: toml::Table,

@@ -4,6 +4,7 @@
 //! does. The working directory is never searched.
 
 mod catalogue;
+mod clusters;
 mod environment;
 mod fault;
 mod files;
@@ -13,8 +14,9 @@ mod origins;
 mod overrides;
 
 pub use catalogue::{KeyEntry, Section, schema, sections};
+pub use clusters::Sources;
 pub use environment::{all_set as variables_set, unknown as variables_unknown};
-pub use files::{ACL_HINT, auth, read, read_text, searched};
+pub use files::{ACL_HINT, auth, read_text, searched};
 pub use keys::*;
 pub use origins::{ConfigReport, FileReport, Origin, ValueReport, report};
 pub use overrides::{Environment, Overrides};

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::secret::{MASK, masked_text};
 
 use super::catalogue::{KeyEntry, keys};
+use super::clusters::Sources;
 use super::environment;
 use super::files;
 use super::layer::{Layer, Source};
@@ -28,6 +28,9 @@ pub struct ConfigReport {
     /// Whether there is a section `[auth.tls]`, which turns TLS on even if it is empty.
     #[serde(skip)]
     pub has_tls: bool,
+    /// Whether there is a section `[health]`, likewise.
+    #[serde(skip)]
+    pub has_health: bool,
 }
 
 /// A configuration file.
@@ -92,9 +95,18 @@ pub fn report(
     overrides: &Overrides,
     flag_of: impl Fn(&str) -> &'static str,
 ) -> Result<ConfigReport, Problem> {
-    let layers = files::layers(overrides)?;
+    let sources = Sources::read(overrides)?;
+    let selected = overrides
+        .cluster
+        .as_deref()
+        .map(|name| sources.selected(Some(name)))
+        .transpose()?;
+    let layers = match selected.flatten() {
+        Some(name) => sources.layers_of(name)?,
+        None => sources.layers,
+    };
     // Invalid values are reported as by any other command.
-    let has_tls = files::joined(&layers)?.auth.tls.is_some();
+    let config = files::joined(&layers)?;
     let file = |path: PathBuf| FileReport {
         path: path.to_string_lossy().into_owned(),
         read: {
@@ -104,7 +116,8 @@ pub fn report(
     };
     let value = |key| value(key, overrides, &flag_of, &layers);
     Ok(ConfigReport {
-        has_tls,
+        has_tls: config.auth.tls.is_some(),
+        has_health: config.health.is_some(),
         values: keys().map(value).collect(),
         files: files::searched(overrides).into_iter().map(file).collect(),
     })
@@ -116,10 +129,13 @@ fn value(
     flag_of: &impl Fn(&str) -> &'static str,
     layers: &[Layer],
 ) -> ValueReport {
-    let flag = given(&key.key, overrides).map(|value| {
-        let flag = Origin::Flag(flag_of(&key.key));
-        (toml::Value::String(value), flag)
-    });
+    let flag = overrides
+        .keys()
+        .find(|(name, _)| *name == key.key)
+        .map(|(_, value)| {
+            let flag = Origin::Flag(flag_of(&key.key));
+            (toml::Value::String(value), flag)
+        });
     let (value, source) = match flag.or_else(|| elsewhere(key, layers)) {
         Some((value, source)) => (Some(value), source),
         None => (key.default.clone(), Origin::Default),
@@ -128,7 +144,8 @@ fn value(
         key: &key.key,
         value: match key.key.as_str() {
             "git.url" => value.as_ref().map(without_password),
-            "notify" | "commit_status.url" => value.map(without_url_secrets),
+            "notify" | "commit_status.url" | "health.url" => value.map(without_url_secrets),
+            "clusters" => value.map(without_cluster_secrets),
             _ => value,
         },
         otherwise: &key.otherwise,
@@ -156,21 +173,6 @@ fn elsewhere(key: &KeyEntry, layers: &[Layer]) -> Option<(toml::Value, Origin)> 
             origin,
         ))
     })
-}
-
-/// Returns the override of a key.
-fn given(key: &str, overrides: &Overrides) -> Option<String> {
-    let directory = |path: &PathBuf| path.to_string_lossy().into_owned();
-    match key {
-        "zookeeper" => overrides.zookeeper.clone(),
-        "git.url" => overrides.url.clone(),
-        "git.branch" => overrides.branch.clone(),
-        "git.path" => overrides.path.clone(),
-        "git.mirror" => overrides.tree_directory.as_ref().map(directory),
-        "overlay" => overrides.overlay.map(|overlay| overlay.into_str().to_owned()),
-        "lock" => overrides.lock.as_ref().map(LockStyle::to_string),
-        _ => None,
-    }
 }
 
 /// Masks the hash, or the password, of each digest among principals.
@@ -211,6 +213,25 @@ fn without_url_secrets(value: toml::Value) -> toml::Value {
         }
         other => other,
     }
+}
+
+/// Masks in the sections of clusters what is masked outside of them.
+fn without_cluster_secrets(value: toml::Value) -> toml::Value {
+    let toml::Value::Table(table) = value else {
+        return value;
+    };
+    let shown = |(key, mut value): (String, toml::Value)| {
+        if let Some(url) = value.get_mut("url").filter(|_| key == "git") {
+            *url = without_password(url);
+        }
+        let value = match &key[..] {
+            "principals" => without_hashes(value),
+            "notify" | "url" => without_url_secrets(value),
+            _ => without_cluster_secrets(value),
+        };
+        (key, value)
+    };
+    toml::Value::Table(table.into_iter().map(shown).collect())
 }
 
 fn without_password(value: &toml::Value) -> toml::Value {

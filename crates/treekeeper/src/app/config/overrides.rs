@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use treekeeper_core::model::Overlay;
 use treekeeper_core::model::cluster::LockStyle;
 
+use super::keys::{Config, PathKey};
+
 /// Whether the environment configures anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Environment {
@@ -19,6 +21,8 @@ pub enum Environment {
 pub struct Overrides {
     /// The file to use instead of the user's and the system's.
     pub config: Option<PathBuf>,
+    /// The `[clusters.NAME]` section to use.
+    pub cluster: Option<String>,
     /// `HOST:PORT[,...][/chroot]`.
     pub zookeeper: Option<String>,
     pub url: Option<String>,
@@ -30,4 +34,40 @@ pub struct Overrides {
     pub overlay: Option<Overlay>,
     pub lock: Option<LockStyle>,
     pub environment: Environment,
+}
+
+impl Overrides {
+    /// Replaces the keys that it sets.
+    pub fn apply(&self, config: &mut Config) {
+        let (flags, git) = (self.clone(), &mut config.git);
+        git.url = flags.url.or(git.url.take());
+        git.branch = flags.branch.or(git.branch.take());
+        git.path = flags.path.map_or(git.path.clone(), PathKey::One);
+        git.mirror = flags.tree_directory.or(git.mirror.take());
+        config.lock = flags.lock.unwrap_or(config.lock);
+        config.overlay = flags.overlay.unwrap_or(config.overlay);
+        config.zookeeper = flags.zookeeper.unwrap_or(config.zookeeper.clone());
+    }
+
+    /// Returns the configuration keys that it sets, with their values.
+    pub(super) fn keys(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let keys = [
+            ("zookeeper", self.zookeeper.clone()),
+            ("git.url", self.url.clone()),
+            ("git.branch", self.branch.clone()),
+            ("git.path", self.path.clone()),
+            (
+                "git.mirror",
+                self.tree_directory
+                    .as_ref()
+                    .map(|path| path.to_string_lossy().into_owned()),
+            ),
+            (
+                "overlay",
+                self.overlay.map(|overlay| overlay.into_str().to_owned()),
+            ),
+            ("lock", self.lock.as_ref().map(LockStyle::to_string)),
+        ];
+        keys.into_iter().filter_map(|(key, value)| Some((key, value?)))
+    }
 }

@@ -7,13 +7,14 @@ use clap::Args;
 use treekeeper_core::model::Intent;
 use treekeeper_core::model::OnDrift;
 use treekeeper_core::model::order::Overrides;
-use treekeeper_core::operation::Receipt;
+use treekeeper_core::operation::{Mode, Receipt};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, summary};
 
 use crate::app::request::SyncRequest;
 use crate::app::{Problem, plan_file, sync};
 use crate::cli::action::{Ended, Reason};
+use crate::cli::admission::admit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
@@ -105,7 +106,9 @@ fn apply_here(global: &Global, options: &ApplyArgs, overrides: &Overrides) -> Re
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
     plan_file::check_servers(&saved, &syncer)?;
-    let request = SyncRequest::new(Intent::Deploy, None, overrides)?;
+    let staged = settings.stage().map(|_| saved.revision.to_string());
+    let mut request = SyncRequest::new(Intent::Deploy, staged, overrides)?;
+    admit(global, &settings, &mut request, Mode::Apply)?;
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::apply(&syncer, repository, saved, &request);
     let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;

@@ -109,7 +109,9 @@ fn as_text(report: &ConfigReport) -> String {
         let (of, _) = split(value.key);
         if of != section {
             section = of;
-            let mark = if section == "auth.tls" && !report.has_tls {
+            let mark = if (section == "auth.tls" && !report.has_tls)
+                || (section == "health" && !report.has_health)
+            {
                 "# "
             } else {
                 ""
@@ -129,6 +131,10 @@ fn split(key: &str) -> (&str, &str) {
 fn line(row: &ValueReport) -> (String, String) {
     let (_, name) = split(row.key);
     match &row.value {
+        // Its section is a comment too, unless the configuration has it.
+        Some(value) if row.key.starts_with("health.") && row.source == Origin::Default => {
+            (format!("# {name} = {}", literal(value)), reported(&row.source))
+        }
         Some(value) => (format!("{name} = {}", literal(value)), reported(&row.source)),
         None => (
             format!("# {name}"),

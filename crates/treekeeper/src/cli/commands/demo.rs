@@ -12,6 +12,7 @@ use treekeeper_core::report::exit::Exit;
 use crate::app::Problem;
 #[cfg(feature = "serve")]
 use crate::cli::demo::dashboard::Dashboard;
+use crate::cli::demo::fleet::Fleet;
 use crate::cli::demo::follower::Follower;
 use crate::cli::demo::hosts::{Hosts, Sight};
 use crate::cli::demo::screen::Screen;
@@ -25,7 +26,7 @@ use crate::cli::say;
 ///
 /// The demo needs only git. It runs real commands against a temporary repository, a temporary ZooKeeper and two
 /// agents, and shows syncs, plans, a mounted directory, a canary, a slow host, drift repair, a restore, a rollback,
-/// a failed deploy and the daemon. It ignores your environment and configuration files, and exits with 0 only if
+/// a failed deploy, the daemon and a promotion. It ignores your environment and configuration files, and exits with 0 only if
 /// every command behaves as expected.
 ///
 /// With --zookeeper it runs on a real server instead, below a new znode `treekeeper-demo-...` in the given chroot.
@@ -110,6 +111,7 @@ pub fn run(global: &Global, options: &DemoArgs) -> Result<Exit, Problem> {
 struct Company {
     /// Until the end of a chapter.
     daemon: Option<Follower>,
+    fleet: Option<Fleet>,
     /// From their start on.
     hosts: Option<Hosts>,
 }
@@ -129,7 +131,7 @@ fn run_story(
         for act in chapter.acts {
             perform(screen, stage, interrupts, chapter, (act, company))?;
         }
-        company.daemon = None;
+        (company.daemon, company.fleet) = (None, None);
     }
     Ok(())
 }
@@ -158,6 +160,10 @@ fn perform(
             screen.output(&line, Show::All, 0)?;
         }
         Act::Edit(old, new) => stage.edit(old, new)?,
+        Act::Multiply(remark) => {
+            company.fleet = Some(Fleet::set_up(stage)?);
+            screen.remark(remark);
+        }
         Act::Start => company.hosts = Some(stage.start_hosts()?),
         Act::Slow(host) => stage.slow_down(host)?,
         Act::See(sight, remark) => {

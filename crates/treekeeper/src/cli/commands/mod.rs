@@ -7,6 +7,7 @@ pub mod activity;
 #[cfg(feature = "agent")]
 pub mod agent;
 pub mod apply;
+pub mod approve;
 pub mod audit;
 pub mod blame;
 pub mod capture;
@@ -19,6 +20,7 @@ pub mod diff;
 pub mod doctor;
 pub mod explain;
 pub mod export;
+pub mod fleet;
 pub mod fmt;
 pub mod get;
 pub mod history;
@@ -33,6 +35,7 @@ pub mod monitor;
 pub mod parse;
 pub mod pause;
 pub mod plan;
+pub mod promote;
 pub mod resolve;
 pub mod restore;
 pub mod resume;
@@ -57,6 +60,9 @@ pub enum Command {
     Sync(sync::SyncArgs),
     Plan(plan::PlanArgs),
     Apply(apply::ApplyArgs),
+    Fleet(fleet::FleetArgs),
+    Approve(approve::ApproveArgs),
+    Promote(promote::PromoteArgs),
     Blame(blame::BlameArgs),
     Status(status::StatusArgs),
     Diff(diff::DiffArgs),

@@ -26,9 +26,13 @@ use crate::zk;
 /// It exits with 0 for OK, 1 for a warning and 2 for critical.
 #[derive(Debug, Args)]
 pub struct MonitorArgs {
-    /// Check all hosts, not only this one
+    /// Check all hosts, not only this one; the name selects one of several clusters
+    #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
+    cluster: Option<String>,
+
+    /// With --cluster NAME, check only this host
     #[arg(long)]
-    cluster: bool,
+    this_host: bool,
     /// Warn if a deploy takes longer than this; a plain number is in seconds
     #[arg(short, long, value_name = "DURATION", default_value = "200", value_parser = duration::parse)]
     warning: Duration,
@@ -56,7 +60,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
     let read = async |session: &zk::Session| Ok(zk::read_cluster(session, Depth::Hosts).await?);
     let cluster = block_on(on_session(&connection, read));
     let now = Timestamp::now();
-    let found = match (cluster, options.cluster) {
+    let found = match (cluster, options.cluster.is_some() && !options.this_host) {
         (Err(problem), _) => Finding::unknown(problem.message()),
         (Ok(cluster), true) => monitor::cluster(&cluster, now),
         (Ok(cluster), false) => {

@@ -6,6 +6,7 @@ use clap::Args;
 use treekeeper_core::model::{Grants, printable};
 use treekeeper_core::operation::{Mode, Outcome, Receipt, Timestamp};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_core::report::{Command, ending as endings, summary};
 
@@ -13,13 +14,17 @@ use crate::app::plan_file::{self, Shape};
 use crate::app::request::SyncRequest;
 use crate::app::settings::Settings;
 use crate::app::worktree::Worktree;
-use crate::app::{Problem, snapshot, sync};
+use crate::app::{Problem, fleet, snapshot, sync};
+use crate::cli::admission::admit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{PlanFormatArg, View};
+use crate::cli::reply::print_ok;
+use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
+use crate::cli::stdout::{print_bytes, print_text};
 use crate::cli::{ending, say};
 use crate::engine::run_against;
 use crate::zk::SessionOptions;
@@ -27,6 +32,7 @@ use crate::zk::SessionOptions;
 const EXAMPLES: &str = "Examples:
   treekeeper plan                      preview the next sync
   treekeeper plan --worktree           include the edits that you have not committed
+  treekeeper plan --fleet              preview it in every cluster
   treekeeper plan --check              also check that the server would accept it
   treekeeper plan --out plan.json      save it for `treekeeper apply plan.json`";
 
@@ -41,6 +47,10 @@ pub struct PlanArgs {
     /// Check that the server would accept the plan, without writing or taking the lock, and exit as a sync would
     #[arg(long, conflicts_with_all = ["against", "server"])]
     check: bool,
+    /// Plan the commit in every cluster, and fold identical plans
+    #[arg(long, conflicts_with_all = ["out", "check", "worktree", "against", "full", "show_secrets"])]
+    fleet: bool,
+
     /// Exit with 2 if anything would change
     #[arg(long)]
     exit_code: bool,
@@ -75,6 +85,9 @@ pub struct PlanArgs {
 ///
 /// With `--check`, returns what a sync would return.
 pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
+    if options.fleet {
+        return plan_fleet(global, options);
+    }
     if let Some(daemon) = options.server.daemon(global)? {
         let differs = daemon.print_plan("plan", &[])?.differs();
         return Ok(match options.exit_code && differs {
@@ -105,6 +118,31 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     report(global, &settings, options, &receipt, &view)
 }
 
+/// Prints the plans of all clusters; a cluster without a plan makes it an error.
+fn plan_fleet(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
+    if global.cluster().is_some() {
+        return Err(Problem::usage("--fleet and --cluster cannot be combined"));
+    }
+    let view = View::asked(global.json, options.format, false, Command::Plan)?;
+    let plan: FleetPlan = match options.server.daemon(global)? {
+        Some(daemon) => daemon.report("fleet/plan", &[])?,
+        None => {
+            let settings = global.fleet()?;
+            block_on(async |cancel| fleet::plan(&settings, None, &request(options), &cancel).await)?
+        }
+    };
+    match view.format {
+        PlanFormatArg::Text => print_text(&plan.text())?,
+        PlanFormatArg::Json => print_ok(&plan)?,
+        PlanFormatArg::Markdown => print_bytes(plan.markdown().as_bytes())?,
+    }
+    Ok(match (plan.is_complete(), options.exit_code && plan.differs()) {
+        (false, _) => Exit::Error,
+        (_, true) => Exit::Differences,
+        _ => Exit::Done,
+    })
+}
+
 fn request(options: &PlanArgs) -> SyncRequest {
     SyncRequest {
         revision: options.revision.clone(),
@@ -125,7 +163,11 @@ fn over_live_tree(global: &Global, settings: &Settings, options: &PlanArgs) -> R
     };
     let repository = settings.repository()?;
     let syncer = syncer(settings, connection, LockWait::default())?;
-    let request = request(options);
+    let mut request = request(options);
+    // The plan of a pull request is not about its stage's gates.
+    if options.revision.is_none() && options.worktree.is_none() {
+        admit(global, settings, &mut request, Mode::Plan)?;
+    }
     let mut print_event = say::event_printer(global.quiet);
     let job = sync::sync(&syncer, &repository, &request, Mode::Plan);
     let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;

@@ -13,6 +13,7 @@ use crate::app::rollback::{Target, deployed_before};
 use crate::app::session::on_session;
 use crate::app::{Problem, sync};
 use crate::cli::action::ActionArgs;
+use crate::cli::admission::admit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
@@ -102,7 +103,8 @@ fn roll_back(global: &Global, options: &RollbackArgs, overrides: &Overrides) -> 
     let mode = if options.dry_run { Mode::Plan } else { Mode::Apply };
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
-    let request = SyncRequest::new(Intent::Rollback, Some(revision), overrides)?;
+    let mut request = SyncRequest::new(Intent::Rollback, Some(revision), overrides)?;
+    admit(global, &settings, &mut request, mode)?;
     let redaction = settings.redaction();
     let mut print_event = say::event_printer(global.quiet);
     let mut error = None;

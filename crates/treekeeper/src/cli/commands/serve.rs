@@ -1,43 +1,27 @@
 //! `serve`: the daemon in the foreground.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use tokio::net::TcpListener;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch;
 use treekeeper_core::reconciler::{Drift, Syncing};
-use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::changed_files::ChangedFiles;
+use crate::app::Problem;
 use crate::app::config::{MetricsKey, ServeKeys};
-use crate::app::notify::Recipient;
-use crate::app::oidc::OidcSettings;
-use crate::app::serve::ServeSettings;
-use crate::app::{Problem, settings};
 use crate::cli::choice::choice;
 use crate::cli::daemon_log::DaemonLog;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
-use crate::cli::operate::syncer;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::cli::{reply, say};
-use crate::controller::{Daemon, Handle, Note, Notice, Reader, Settings, Snapshot};
-use crate::engine::CacheClient;
-use crate::notifier::{Audience, notify};
-use crate::server::{self, Followed, HookRules, HookSecrets, Hooks, Oidc, Reception, Site, Tls};
-use crate::service_manager;
-use crate::zk::SessionOptions;
+use crate::controller::{Notice, Settings};
+use crate::daemon::{self, Configuration, Configured, Log};
 
 /// How long the daemon may take to finish the transaction in flight, and to return the lock and the session.
 const ENDING_MAX: Duration = Duration::from_secs(10);
@@ -49,6 +33,8 @@ const ENDING_MAX: Duration = Duration::from_secs(10);
 /// shutdown, it finishes the transaction in flight and exits with 0.
 ///
 /// You can run any number of replicas: one is the leader, and the others are on standby.
+///
+/// With [clusters] in the configuration, it serves all of them, and promotes commits through their stages.
 ///
 /// SIGHUP reloads the configuration; an invalid one is ignored. Only a change to `listen` requires a restart.
 /// Token, secret and certificate files are reloaded whenever they change.
@@ -133,10 +119,22 @@ impl ServeArgs {
         keys.allow_plaintext |= self.allow_plaintext;
     }
 
-    fn settings(&self, global: &Global) -> Result<settings::Settings, Problem> {
-        let mut settings = global.settings()?;
-        self.apply(settings.serve_keys());
-        Ok(settings)
+    fn configuration(&self, global: &Global) -> Result<Configuration, Problem> {
+        let mut fleet = global.fleet()?;
+        if let Some(only) = global.cluster() {
+            if !fleet.stages.is_empty() {
+                return Err(Problem::usage("a daemon with stages serves all their clusters")
+                    .with_hint("omit --cluster"));
+            }
+            fleet.clusters.retain(|cluster| cluster.cluster_name() == only);
+        }
+        for settings in fleet.clusters.iter_mut().chain([&mut fleet.shared]) {
+            self.apply(settings.serve_keys());
+        }
+        Ok(Configuration {
+            fleet,
+            on_drift: self.on_drift.asked,
+        })
     }
 }
 
@@ -146,275 +144,49 @@ pub(crate) struct Ready {
     url: String,
 }
 
-/// What the configuration says, all of it checked.
-struct Configured {
-    listen: SocketAddr,
-    settings: Settings,
-    hooks: Hooks,
-    reception: Reception,
-    audience: Audience,
-}
-
-/// What runs beside the daemon and follows the configuration.
-struct Running {
-    handle: Handle,
-    cache: CacheClient,
-    /// As it was configured: a port of 0 stays one.
-    listen: SocketAddr,
-    hooks: HookRules,
-    reception: watch::Sender<Reception>,
-    audience: watch::Sender<Audience>,
-}
-
-impl Configured {
-    /// Reads the files that the settings name.
-    fn read(
-        settings: &settings::Settings,
-        options: &ServeArgs,
-        cache: &CacheClient,
-    ) -> Result<Configured, Problem> {
-        let serve = settings.serve()?;
-        let connection = SessionOptions {
-            session_timeout: serve.session_timeout,
-            ..settings.connection()?
-        };
-        let repository = settings.repository()?.remembering();
-        let followed = Followed::new(repository.branch(), repository.server_path());
-        let secrets = HookSecrets::new(settings.webhook_secrets()?);
-        let tokens = serve.tokens()?;
-        let cluster = settings.cluster_name();
-        let audience = Audience {
-            connection: connection.clone(),
-            cluster: cluster.clone(),
-            recipients: settings.recipients(&repository)?,
-        };
-        let mut syncer = syncer(settings, connection, LockWait::default())?;
-        syncer
-            .policy
-            .for_daemon(serve.schedule.drift, options.on_drift.asked);
-        let reader = Reader::new(
-            syncer.clone(),
-            repository.clone(),
-            settings.rules(),
-            cache.clone(),
-        );
-        Ok(Configured {
-            listen: serve.address(&tokens)?,
-            settings: Settings {
-                syncer,
-                repository,
-                schedule: serve.schedule,
-            },
-            hooks: Hooks::new(secrets, followed),
-            reception: Reception {
-                cluster,
-                tokens,
-                oidc: settings.oidc()?.map(Oidc::new).map(Arc::new),
-                tls: certificate(&serve)?,
-                hosts: serve.hosts,
-                base_path: serve.base_path,
-                has_open_metrics: serve.has_open_metrics,
-                reader: Arc::new(reader),
-            },
-            audience,
-        })
-    }
-}
-
-impl Running {
-    /// Replaces everything by what the configuration says now, or nothing.
-    fn take(&self, mut configured: Configured) -> Result<(), Problem> {
-        if configured.listen != self.listen {
-            let (old, new) = (self.listen, configured.listen);
-            let text =
-                format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
-            return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
-        }
-        self.handle.configure(configured.settings);
-        self.hooks.replace(&configured.hooks);
-        self.audience.send_replace(configured.audience);
-        configured.reception.oidc = self.with_known_keys(configured.reception.oidc);
-        let old = self.reception.send_replace(configured.reception);
-        tokio::spawn(async move { old.reader.close().await });
-        Ok(())
-    }
-
-    /// Returns the running single sign-on if its settings are unchanged: it has the keys of a provider that may be down.
-    fn with_known_keys(&self, new: Option<Arc<Oidc>>) -> Option<Arc<Oidc>> {
-        let old = self.reception.borrow().oidc.clone();
-        new.map(|new| old.filter(|old| old.settings() == new.settings()).unwrap_or(new))
-    }
-
-    /// Takes new tokens, secrets and certificates, each kind on its own: a broken file must not keep a revoked token alive.
-    fn renew(&self, settings: &settings::Settings, options: &ServeArgs) -> Result<(), Problem> {
-        let (serve, repository) = (settings.serve()?, settings.repository()?);
-        let followed = Followed::new(repository.branch(), repository.server_path());
-        let hooks = settings
-            .webhook_secrets()
-            .map(|secrets| Hooks::new(HookSecrets::new(secrets), followed));
-        let recipients = |new: Vec<Recipient>| {
-            // Replacing them ends their pauses.
-            let secrets = |all: &[Recipient]| all.iter().map(|it| it.way.secret()).collect::<Vec<_>>();
-            if secrets(&self.audience.borrow().recipients) != secrets(&new) {
-                self.audience.send_modify(|audience| audience.recipients = new);
-            }
-        };
-        let connection = |new: SessionOptions| {
-            let new = SessionOptions {
-                session_timeout: serve.session_timeout,
-                ..new
-            };
-            if self.audience.borrow().connection == new {
-                return Ok(());
-            }
-            self.take(Configured::read(settings, options, &self.cache)?)
-        };
-        let oidc = |new: Option<OidcSettings>| {
-            let new = self.with_known_keys(new.map(Oidc::new).map(Arc::new));
-            self.reception.send_modify(|it| it.oidc = new);
-        };
-        let renewed = [
-            settings.oidc().map(oidc),
-            serve
-                .tokens()
-                .map(|tokens| self.reception.send_modify(|it| it.tokens = tokens)),
-            certificate(&serve).map(|tls| self.reception.send_modify(|it| it.tls = tls)),
-            hooks.map(|hooks| self.hooks.replace(&hooks)),
-            settings.recipients(&repository).map(recipients),
-            settings.connection().and_then(connection),
-        ];
-        renewed.into_iter().collect()
-    }
-}
-
-fn certificate(serve: &ServeSettings) -> Result<Option<Tls>, Problem> {
-    let read = |(certificate, key): (String, String)| {
-        Tls::new(&certificate, &key)
-            .map_err(|fault| Problem::configuration(format!("[serve.tls]: {fault}")).with_cause(fault))
-    };
-    serve.certificate()?.map(read).transpose()
-}
-
 /// Serves until a signal arrives.
 pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
-    let (cache, borrowers) = CacheClient::new();
-    let settings = options.settings(global)?;
-    let files = ChangedFiles::new(settings.credential_files());
-    let configured = Configured::read(&settings, options, &cache)?;
+    let configuration = options.configuration(global)?;
+    let files = daemon::credential_files(&configuration);
+    let configured = Configured::read(configuration)?;
     if options.check {
         return report_checked(global);
     }
-    // Listen first: whoever waits for the line below may send a signal at once.
+    // Listen first: whoever waits for the first line may send a signal at once.
     let interrupts = Interrupts::listen()?;
-    let (daemon, handle, notices) = Daemon::new(configured.settings);
-    let log = DaemonLog::new(global.quiet, handle.settings());
-    let running = Running {
-        listen: configured.listen,
-        hooks: configured.hooks.rules(),
-        reception: watch::Sender::new(configured.reception),
-        audience: watch::Sender::new(configured.audience),
-        handle: handle.clone(),
-        cache,
-    };
     block_on_to_the_end(async |cancel| {
-        let reloads = signal(SignalKind::hangup())
-            .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
-        let listener = listen(running.listen).await?;
-        let address = listener
-            .local_addr()
-            .map_err(|error| cannot_listen(running.listen, &error))?;
-        let scheme = match running.reception.borrow().tls {
-            Some(_) => "https",
-            None => "http",
-        };
-        let url = format!("{scheme}://{address}");
-        say::begin_daemon_log(&format!("treekeeper serves {url}"));
-        if global.json {
-            reply::print_ok(Ready { url })?;
-        }
         end_by(interrupts, cancel.clone(), ENDING_MAX);
-        let reception = running.reception.subscribe();
-        let site = Site::new(handle.clone(), configured.hooks, address, reception);
-        tokio::join!(
-            daemon.lending(borrowers).run(&cancel),
-            server::serve(listener, site, &cancel),
-            notify(&handle, running.audience.subscribe(), &cancel),
-            cancel.run_until_cancelled(reload(reloads, (settings, files), global, options, &running)),
-            report_to_manager(handle.published()),
-            print(notices, log)
-        );
+        daemon::run(
+            (configured, files),
+            || options.configuration(global),
+            &Output(global),
+            &cancel,
+        )
+        .await?;
         Ok(Exit::Done)
     })
 }
 
-/// Reads the configuration again at each SIGHUP, and the files with credentials when they change. What cannot be used
-/// changes nothing.
-async fn reload(
-    mut signals: Signal,
-    (mut settings, mut files): (settings::Settings, ChangedFiles),
-    global: &Global,
-    options: &ServeArgs,
-    running: &Running,
-) {
-    loop {
-        let (read, done, failed) = tokio::select! {
-            Some(()) = signals.recv() => {
-                service_manager::reloading();
-                let read = options.settings(global).and_then(|new| {
-                    let watched = ChangedFiles::new(new.credential_files());
-                    running.take(Configured::read(&new, options, &running.cache)?)?;
-                    (settings, files) = (new, watched);
-                    Ok(())
-                });
-                service_manager::ready();
-                (read, "Reloaded the configuration.", "The new configuration is invalid; the previous one remains in effect.")
-            }
-            () = files.changed() => {
-                let read = running.renew(&settings, options);
-                (read, "Reloaded the changed tokens, secrets or certificates.", "A changed token, secret or certificate is invalid; its previous value \
-                     remains in effect.")
-            }
-        };
-        let text = read.inspect_err(say::problem).map_or(failed, |()| done);
+/// The daemon's log on standard error.
+struct Output<'a>(&'a Global);
+
+impl Log for Output<'_> {
+    fn serving(&self, url: String) -> Result<(), Problem> {
+        say::begin_daemon_log(&format!("treekeeper serves {url}"));
+        if self.0.json {
+            reply::print_ok(Ready { url })
+        } else {
+            Ok(())
+        }
+    }
+
+    fn of_cluster(&self, settings: watch::Receiver<Settings>) -> Box<dyn FnMut(&Notice) + Send> {
+        let mut log = DaemonLog::new(self.0.quiet, settings);
+        Box::new(move |notice| log.note(notice))
+    }
+
+    fn reloaded(&self, problem: Option<&Problem>, text: &str) {
+        problem.into_iter().for_each(say::problem);
         say::say(text);
-        running.handle.note(Note::new(ActivityKind::Configuration, text));
     }
-}
-
-/// Reports to the service manager until the daemon has ended. The daemon alone feeds the watchdog: each sign of life is
-/// passed on, and no other.
-async fn report_to_manager(mut published: watch::Receiver<Snapshot>) {
-    let (mut is_ready, mut said, mut beat) = (false, String::new(), None);
-    while published.changed().await.is_ok() {
-        let snapshot = published.borrow_and_update();
-        if !is_ready && snapshot.report.observed_at.is_some() {
-            is_ready = true;
-            service_manager::ready();
-        }
-        if snapshot.report.sentence != said {
-            said.clone_from(&snapshot.report.sentence);
-            service_manager::status(&said);
-        }
-        if beat.replace(snapshot.beat()) != Some(snapshot.beat()) {
-            service_manager::alive();
-        }
-    }
-    service_manager::stopping();
-}
-
-/// Prints notices until the daemon has ended.
-async fn print(mut notices: Receiver<Notice>, mut log: DaemonLog) {
-    while let Some(notice) = notices.recv().await {
-        log.note(&notice);
-    }
-}
-
-async fn listen(address: SocketAddr) -> Result<TcpListener, Problem> {
-    let listening = TcpListener::bind(address).await;
-    listening.map_err(|error| cannot_listen(address, &error))
-}
-
-fn cannot_listen(address: SocketAddr, error: &std::io::Error) -> Problem {
-    Problem::error(format!("cannot listen on {address}: {error}"))
-        .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
 }

@@ -7,7 +7,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::status::StatusReport;
 
 use crate::app::session::on_session;
-use crate::app::{Problem, status};
+use crate::app::{Problem, ledger, status};
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::operate::{operate, syncer};
@@ -51,8 +51,18 @@ pub fn run(global: &Global, options: &StatusArgs) -> Result<Exit, Problem> {
             repository,
         ))
     });
-    let ((mut cluster, contenders), pauses) = block_on(on_session(&connection, async |session| {
-        Ok((status::look(session, lock).await?, status::pauses(session).await?))
+    let is_watched = settings.health()?.is_some();
+    let ((mut cluster, contenders), pauses, ledger) = block_on(on_session(&connection, async |session| {
+        let ledger = if is_watched {
+            Some(ledger::read(session).await)
+        } else {
+            None
+        };
+        Ok((
+            status::look(session, lock).await?,
+            status::pauses(session).await?,
+            ledger,
+        ))
     }))?;
     if let Some(memory) = settings.memory_of(&connection) {
         memory.compare(&mut cluster);
@@ -67,6 +77,11 @@ pub fn run(global: &Global, options: &StatusArgs) -> Result<Exit, Problem> {
         }
     };
     let mut report = StatusReport::of(&cluster, &contenders, drift).with_pauses(pauses);
+    match ledger {
+        Some(Ok((ledger, _))) => report.verdict = ledger.latest().cloned(),
+        Some(Err(problem)) => say::warning(problem.message()),
+        None => {}
+    }
     if let Ok(repository) = settings.repository() {
         let ahead = status::ahead(&cluster, &repository, options.fetch)?;
         report = report.with_ahead(ahead).with_files(&settings.meaning());

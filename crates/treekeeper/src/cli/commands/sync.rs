@@ -6,18 +6,23 @@ use treekeeper_core::model::order::Overrides;
 use treekeeper_core::model::order::What;
 use treekeeper_core::operation::Receipt;
 use treekeeper_core::operation::{Mode, Outcome};
+use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Command, summary};
 
 use crate::app::request::SyncRequest;
-use crate::app::{Problem, sync};
+use crate::app::session::on_writing_session;
+use crate::app::{Problem, admission, sync};
 use crate::cli::action::{ActionArgs, Ended};
+use crate::cli::admission::admit;
 use crate::cli::global::Global;
 use crate::cli::lock_wait::LockWait;
 use crate::cli::on_drift::OnDriftArgs;
 use crate::cli::operate::{operate, syncer};
 use crate::cli::plan_view::{PlanFormatArg, View};
+use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
+use crate::cli::wait::{self, WaitArgs};
 use crate::cli::{ending, say};
 use crate::zk::SessionOptions;
 
@@ -71,6 +76,9 @@ pub struct SyncArgs {
     #[arg(long, hide = true)]
     show_secrets: bool,
     #[command(flatten)]
+    wait: WaitArgs,
+
+    #[command(flatten)]
     action: ActionArgs,
     #[command(flatten)]
     server: ServerArgs,
@@ -85,6 +93,16 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     };
     let is_override = overrides.lifts_a_check() || options.revision.is_some();
     let what = What::sync(options.revision.clone(), None, overrides);
+    if let Some(daemon) = options
+        .wait
+        .wait
+        .then(|| options.server.daemon(global))
+        .transpose()?
+        .flatten()
+    {
+        let entry = daemon.sync(&what, options.action.why.reason.as_deref())?;
+        return daemon.print_action(&options.wait.after_action(entry, &daemon)?);
+    }
     if let Some(exit) = options.action.remotely(global, &options.server, &what)? {
         return Ok(exit);
     }
@@ -94,12 +112,14 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         return Ok(sync_here(global, options, &request)?.0);
     }
     why.recording(global, (what.name(), &what.to_string()), || {
-        let (_, receipt) = sync_here(global, options, &request)?;
-        Ok(Ended::of_sync(
-            &receipt,
-            global.settings()?.secret_names(),
-            Command::Sync,
-        ))
+        let (exit, receipt) = sync_here(global, options, &request)?;
+        // The exit code is also that of the wait.
+        Ok(
+            match Ended::of_sync(&receipt, global.settings()?.secret_names(), Command::Sync) {
+                Ended::Recorded(ended) => Ended::Recorded(Conclusion { exit, ..ended }),
+                Ended::Unrecorded(_) => Ended::Unrecorded(exit),
+            },
+        )
     })
 }
 
@@ -118,9 +138,16 @@ fn sync_here(global: &Global, options: &SyncArgs, request: &SyncRequest) -> Resu
     let repository = settings.repository()?;
     let syncer = syncer(&settings, connection, options.lock_wait)?;
     let mut print_event = say::event_printer(global.quiet);
+    let request = &mut request.clone();
+    admit(global, &settings, request, mode)?;
     let job = sync::sync(&syncer, &repository, request, mode);
     let receipt = operate(&syncer, job, global.quiet, &mut print_event)?;
-    if !view.is_text() || (options.dry_run && receipt.plan.is_some()) {
+    if options.force && mode == Mode::Apply && settings.stage().is_none() && settings.health()?.is_some() {
+        let forgive = async |session: &_| admission::forgive(session, request, &receipt).await;
+        block_on(on_writing_session(&syncer.connection, forgive))?;
+    }
+    let is_waiting = options.wait.wait && receipt.outcome.is_success();
+    if (!view.is_text() && !is_waiting) || (options.dry_run && receipt.plan.is_some()) {
         view.print(&receipt, &settings.redaction())?;
     }
     let exit = ending::report(&receipt, settings.secret_names(), Command::Sync);
@@ -134,6 +161,15 @@ fn sync_here(global: &Global, options: &SyncArgs, request: &SyncRequest) -> Resu
     let refused = ending::print_check(&receipt, !view.is_text(), Command::Sync)?;
     if !receipt.outcome.is_success() {
         return Ok((exit, receipt));
+    }
+    if let Some(ended) = options.wait.after(&receipt, &settings, (&syncer, &repository))? {
+        if !view.is_text() {
+            view.print(&wait::with_result(receipt.clone(), &ended), &settings.redaction())?;
+        }
+        if ended.exit != Exit::Done || !global.quiet {
+            say::lines(&ended.lines);
+        }
+        return Ok((ended.exit, receipt));
     }
     if refused.is_none() {
         ending::print_late_signal();

@@ -43,6 +43,10 @@ struct NewArgs {
     /// Role of the token
     #[arg(long, value_parser = choice::<Role>())]
     role: Role,
+
+    /// Limit the token to the clusters of these stages
+    #[arg(long, alias = "stages", value_name = "STAGE,...", value_delimiter = ',')]
+    stage: Vec<String>,
 }
 
 /// Makes a token.
@@ -51,6 +55,7 @@ pub fn run(global: &Global, options: &TokenArgs) -> Result<Exit, Problem> {
     let new = tokens::new(&Holder {
         name: options.name.clone(),
         role: options.role,
+        limits: Vec::from_iter((!options.stage.is_empty()).then(|| (options.role, options.stage.clone()))),
     })?;
     if global.json {
         print_ok(&new)?;

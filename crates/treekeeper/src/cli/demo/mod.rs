@@ -2,6 +2,7 @@
 
 #[cfg(feature = "serve")]
 pub mod dashboard;
+pub mod fleet;
 pub mod follower;
 pub mod hosts;
 pub mod screen;

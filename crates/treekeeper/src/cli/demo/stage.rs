@@ -147,6 +147,11 @@ impl Stage {
         self.directory.repository()
     }
 
+    /// Returns the file of the machine configuration.
+    pub(super) fn configuration(&self) -> PathBuf {
+        self.directory.configuration()
+    }
+
     /// Returns what to type before a command to run it as the demo does.
     ///
     /// It names the server although the file does too: a variable in the user's terminal would override the
@@ -306,7 +311,8 @@ fn ended(mut command: Command) -> Result<Ended, Problem> {
     })
 }
 
-fn write(file: &Path, text: &str) -> Result<(), Problem> {
+/// Writes a file.
+pub(super) fn write(file: &Path, text: &str) -> Result<(), Problem> {
     fs::write(file, text).map_err(|error| cannot_write(file, &error))
 }
 

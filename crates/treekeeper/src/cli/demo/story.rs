@@ -56,6 +56,8 @@ pub enum Act {
     Hear(&'static str),
     /// Edits the tree file: replaces the first text by the second.
     Edit(&'static str, &'static str),
+    /// Replaces the cluster by three in two stages, for the rest of its chapter; the remark is shown.
+    Multiply(&'static str),
     /// Starts the agents of the hosts, which deploy what `/hosts` names from now on.
     Start,
     /// Has a host take its time for the next version, until all hosts are waited for.
@@ -74,7 +76,7 @@ pub enum Show {
     Last(usize),
 }
 
-use Act::{Edit, Hear, Run, See, Serve, Slow, Start};
+use Act::{Edit, Hear, Multiply, Run, See, Serve, Slow, Start};
 use Show::{All, First, Last};
 use Sight::{Canary, Converged, Stopped};
 use treekeeper_core::report::exit::Exit;
@@ -212,6 +214,28 @@ pub const STORY: &[Chapter] = &[
             Run("treekeeper set /shop workers=99", Last(1), Exit::Done),
             Hear("Healed"),
             Run("treekeeper get /shop", All, Exit::Done),
+        ],
+    },
+    Chapter {
+        title: "From dev to prod",
+        why: "One daemon serves many clusters. A commit soaks in dev, and prod needs an approval.",
+        acts: &[
+            Multiply("there are now three clusters: dev-1 in stage dev, prod-1 and prod-2 in prod"),
+            Edit("workers = 6", "workers = 8"),
+            Run("git commit -qam 'Eight workers'", All, Exit::Done),
+            Run("treekeeper plan --fleet", All, Exit::Done),
+            Serve("serve --listen 127.0.0.1:0"),
+            Hear("[dev-1] Synced to"),
+            Hear("[prod-1] Holding back"),
+            Run(
+                "treekeeper approve prod $(git rev-parse HEAD)",
+                Last(1),
+                Exit::Done,
+            ),
+            Hear("[prod-1] Synced to"),
+            Hear("[prod-2] Synced to"),
+            Hear("has passed"),
+            Run("treekeeper fleet", All, Exit::Done),
         ],
     },
 ];

@@ -8,8 +8,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
+use axum::Extension;
 use axum::body::Body;
-use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
@@ -253,7 +253,11 @@ impl Seen {
 
 /// Looks at the branch if the request is signed and may be about it. What is signed is answered with 202 always: a forge
 /// disables hooks that fail.
-pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, body: Body) -> Response {
+pub(super) async fn receive(
+    Extension(site): Extension<Arc<Site>>,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
     let mut verifier = site.hooks.verifier(&headers, Timestamp::now().as_second());
     let kept = match read(body, &mut verifier).await {
         Ok(kept) => kept,
@@ -274,9 +278,9 @@ pub(super) async fn receive(State(site): State<Arc<Site>>, headers: HeaderMap, b
     }
     let verdict = site.hooks.conclude(&headers, verified.is_ok(), &kept);
     if verdict == Verdict::Accepted {
-        site.handle.hook();
+        site.fleet.hook();
         if site.hooks.seen().is_worth_a_note() {
-            site.handle.note(Note::new(
+            site.fleet.note(&Note::new(
                 ActivityKind::Hook,
                 "Webhook received; fetching the branch.",
             ));
@@ -310,7 +314,7 @@ impl Site {
     pub(super) fn log_refusal(&self, refusal: Refusal) {
         if self.hooks.seen().logged.insert(refusal) {
             tracing::warn!(target: NOTE, "rejected a webhook: {refusal}");
-            self.handle.note(Note::new(
+            self.fleet.note(&Note::new(
                 ActivityKind::Hook,
                 format!("Rejected a webhook: {refusal}."),
             ));

@@ -11,6 +11,8 @@ pub struct Followed {
     branch: Option<String>,
     /// The repository's path on its server; `None` for a local one.
     path: Option<String>,
+    /// The branches that other clusters follow.
+    others: Vec<Followed>,
 }
 
 /// Whether a push can have changed the branch that is followed.
@@ -27,7 +29,14 @@ impl Followed {
         Followed {
             branch: branch.map(|name| branch_name(name).to_owned()),
             path,
+            others: Vec::new(),
         }
+    }
+
+    /// Adds the branch of another cluster.
+    pub fn and(mut self, other: Followed) -> Followed {
+        self.others.push(other);
+        self
     }
 
     /// Returns what a payload is about; one that names neither branch nor repository may be about anything.
@@ -37,10 +46,16 @@ impl Followed {
             return Aim::Followed;
         };
         let (paths, branches) = (push.paths(), push.references());
-        if !paths.is_empty() && !paths.iter().any(|path| self.is_at(path)) {
+        let is_at = |it: &&Followed| paths.is_empty() || paths.iter().any(|path| it.is_at(path));
+        let followed: Vec<&Followed> = self.others.iter().chain([self]).filter(is_at).collect();
+        if followed.is_empty() {
             return Aim::OtherRepository;
         }
-        match branches.is_empty() || branches.iter().any(|branch| self.is_on(branch)) {
+        match branches.is_empty()
+            || branches
+                .iter()
+                .any(|branch| followed.iter().any(|it| it.is_on(branch)))
+        {
             true => Aim::Followed,
             false => Aim::OtherBranch,
         }

@@ -71,9 +71,10 @@ impl Oidc {
             rules,
             ..
         } = &self.settings;
-        let rules = rules
-            .iter()
-            .map(|rule| (&rule.issuer, &rule.audience, &rule.claims, rule.role));
+        let rules = rules.iter().map(|rule| match &rule.stages[..] {
+            [] => serde_json::json!([rule.issuer, rule.audience, rule.claims, rule.role]),
+            stages => serde_json::json!([rule.issuer, rule.audience, rule.claims, rule.role, stages]),
+        });
         let context = serde_json::json!([purpose, rules.collect::<Vec<_>>()]);
         hmac(session_secret.as_bytes(), context.to_string().as_bytes())
     }
@@ -198,10 +199,7 @@ impl Oidc {
 
     fn holder(&self, claims: &Claims) -> Result<Holder, Rejection> {
         let name = claims::name(claims, self.settings.name_claim.as_deref());
-        match claims::role(&self.settings.rules, claims) {
-            Some(role) => Ok(Holder { name, role }),
-            None => Err(Rejection::NoRole(name)),
-        }
+        Holder::new(name.clone(), claims::roles(&self.settings.rules, claims)).ok_or(Rejection::NoRole(name))
     }
 
     fn issuer(&self) -> &Issuer {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
@@ -153,7 +153,7 @@ async fn audit(site: &Site, from: usize) -> Audit {
 
 /// Returns the page of the activities.
 pub(crate) async fn activity(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<Asked>,
 ) -> Response {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Extension;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
@@ -88,7 +88,10 @@ impl Row {
 }
 
 /// Returns the page of the deployments.
-pub(crate) async fn history(State(site): State<Arc<Site>>, Extension(caller): Extension<Caller>) -> Response {
+pub(crate) async fn history(
+    Extension(site): Extension<Arc<Site>>,
+    Extension(caller): Extension<Caller>,
+) -> Response {
     let answer = match site.reader().read(Question::History).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
@@ -154,7 +157,7 @@ struct DeploymentPage {
 
 /// Returns the page of what a deployment changed.
 pub(crate) async fn deployment(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
     Query(asked): Query<Asked>,

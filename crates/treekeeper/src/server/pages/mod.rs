@@ -7,6 +7,7 @@ pub(super) mod activity;
 mod changes;
 mod code;
 mod commit;
+pub(super) mod fleet;
 pub(super) mod history;
 pub(super) mod hosts;
 pub(super) mod orders;
@@ -50,6 +51,8 @@ pub(crate) struct Frame {
     pub(crate) word: &'static str,
     pub(crate) tone: &'static str,
     pub(crate) is_stopped: bool,
+    /// Whether the daemon has several clusters.
+    pub(crate) has_fleet: bool,
     /// Whether the page is read again while nobody fills in anything.
     pub(crate) is_live: bool,
     /// The generation that the page is at least of.
@@ -73,15 +76,21 @@ impl Frame {
             let report = &report.borrow().report;
             (report.state, report.is_stopped)
         };
+        let is_of_one = site.is_chosen && part != "/fleet";
         Frame {
             title: title.into(),
             part,
-            cluster: site.reception.borrow().cluster.clone(),
+            has_fleet: !site.fleet.sources.is_empty() || !is_of_one,
+            cluster: if is_of_one {
+                site.cluster.name.clone()
+            } else {
+                String::new()
+            },
             caller: caller
                 .holder
                 .as_ref()
                 .map(|holder| (holder.name.clone(), holder.role)),
-            word: state.into_str(),
+            word: if is_of_one { state.into_str() } else { "" },
             tone: tone(state),
             is_stopped,
             is_live: false,
@@ -99,6 +108,7 @@ impl Frame {
             word: "",
             tone: PLAIN,
             is_stopped: false,
+            has_fleet: false,
             is_live: false,
             generation: 0,
         }
@@ -135,6 +145,7 @@ fn tone(state: Condition) -> &'static str {
         Condition::Converging | Condition::Observing | Condition::Applying | Condition::Pending => WAIT,
         Condition::Stopped
         | Condition::Paused
+        | Condition::Unhealthy
         | Condition::Blocked
         | Condition::Stalled
         | Condition::Drifted
@@ -187,6 +198,18 @@ pub(crate) fn time(at: impl AsRef<str>) -> String {
         |_| at.to_owned(),
         |time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
     )
+}
+
+impl Site {
+    /// Returns a command that names the cluster, if there are several.
+    fn for_cluster(&self, command: String) -> String {
+        let name = &self.cluster.name;
+        match self.fleet.clusters.len() {
+            1 => command,
+            _ if command.starts_with("treekeeper ") => format!("{command} --cluster {name}"),
+            _ => command.replacen("/api/v1/", &format!("/api/v1/clusters/{name}/"), 1),
+        }
+    }
 }
 
 /// Returns whether somebody may do something.

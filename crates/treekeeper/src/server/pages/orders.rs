@@ -7,7 +7,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Extension;
 use axum::body::Bytes;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
@@ -228,7 +228,7 @@ impl OrderPage {
 
 /// Returns the form of an order; that of a rollback has its plan.
 pub(crate) async fn ask(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     uri: Uri,
     Query(mut asked): Query<Asked>,
@@ -265,7 +265,7 @@ pub(crate) async fn ask(
     let page = OrderPage {
         commit: Commit::read(&site, id.map_or("", String::as_str)).await,
         frame: Frame::new(&site, &caller, "", act.title),
-        command: act.command(&asked, report.commit.as_deref().unwrap_or_default()) + force,
+        command: site.for_cluster(act.command(&asked, report.commit.as_deref().unwrap_or_default()) + force),
         failed: failed.map(|failed| Recovery::new(failed, may(&site, &caller, Action::Force))),
         outline,
         needs,
@@ -309,7 +309,7 @@ async fn planned(site: &Site, act: Act, question: Question, asked: &mut Asked) -
 
 /// Gives the order of a form, and leads to what became of it.
 pub(crate) async fn give(
-    site: State<Arc<Site>>,
+    site: Extension<Arc<Site>>,
     caller: Extension<Caller>,
     uri: Uri,
     body: String,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::Extension;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
@@ -77,6 +77,8 @@ struct Overview {
     failed: Option<Recovery>,
     holds: Vec<Way>,
     problems: Vec<String>,
+    /// The verdict on the newest deployment.
+    health: Option<String>,
     busy: Option<Busy>,
     /// When the drift and the branch were last observed.
     drift_at: String,
@@ -130,7 +132,7 @@ impl HostView {
 
 /// Returns the overview.
 pub(crate) async fn overview(
-    State(site): State<Arc<Site>>,
+    Extension(site): Extension<Arc<Site>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<Asked>,
 ) -> Response {
@@ -247,6 +249,11 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<Act>) -> Overview {
         failed: None,
         holds: Vec::new(),
         problems: report.problems.clone(),
+        health: report
+            .verdict
+            .as_ref()
+            .filter(|_| report.state != Condition::Unhealthy)
+            .map(|it| it.sentence()),
         busy: report.busy.clone(),
         drift_at: report.observed.drift.clone().unwrap_or_default(),
         git_at: report.observed.git.clone().unwrap_or_default(),
@@ -284,6 +291,7 @@ fn road(report: &DaemonReport) -> [Stage; 4] {
     let applied = match (report.state, &report.commit) {
         (Condition::Applying, _) => (WAIT, "a sync is incomplete".to_owned()),
         (_, None) => (PLAIN, "never synced".to_owned()),
+        (Condition::Unhealthy, _) => (BAD, "unhealthy".to_owned()),
         (_, Some(_)) if report.drift.is_found() => (WAIT, "drifted".to_owned()),
         (_, Some(_)) => match report.behind {
             None | Some(0) => (GOOD, "deployed".to_owned()),
@@ -352,6 +360,7 @@ fn acts(report: &DaemonReport) -> Vec<Act> {
         Condition::Applying => &[],
         Condition::Blocked if report.codes.contains(&Code::PINNED) => &[],
         Condition::Blocked | Condition::Stalled | Condition::Pending => &["sync", "pause"],
+        Condition::Unhealthy => &["rollback"],
         Condition::Drifted => &["heal", "pause"],
         _ => &["pause"],
     };

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Request, State};
+use axum::Extension;
+use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
@@ -36,7 +37,11 @@ fn is_of_a_person(path: &str, headers: &HeaderMap) -> bool {
 }
 
 /// Turns what a program would read about a refusal into a page, for people.
-pub(crate) async fn for_people(State(site): State<Arc<Site>>, request: Request, next: Next) -> Response {
+pub(crate) async fn for_people(
+    Extension(site): Extension<Arc<Site>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let is_person = is_of_a_person(request.uri().path(), request.headers());
     let mut response = next.run(request).await;
     let said = response.extensions_mut().remove::<Said>();

@@ -10,4 +10,5 @@ mod incident;
 mod live;
 mod orders;
 mod pages;
+mod promotion;
 mod site;

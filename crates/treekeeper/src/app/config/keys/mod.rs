@@ -12,6 +12,7 @@
 mod access;
 mod agent;
 mod auth;
+mod fleet;
 mod serve;
 mod sync;
 
@@ -29,6 +30,7 @@ use crate::zk::SessionOptions;
 pub use access::*;
 pub use agent::*;
 pub use auth::*;
+pub use fleet::*;
 pub use serve::*;
 pub use sync::*;
 
@@ -77,8 +79,16 @@ pub struct Config {
     /// The programs that decrypt the [[encrypted]] files of the repository, each a section [decrypt.NAME] with `run`
     /// and the `paths` that may hold the plaintext.
     pub decrypt: BTreeMap<String, DecryptKeys>,
+    /// The stages through which commits are promoted, in order, each a section [[stage]] with `name` and optional
+    /// `soak`, `timeout`, `approve`, `max_parallel`, `windows` and `freezes`.
+    pub stage: Vec<StageKeys>,
+    /// Several clusters, each a section [clusters.NAME] with its `stage` and the keys that differ from the rest of
+    /// this file.
+    #[schemars(with = "BTreeMap<String, serde_json::Map<String, serde_json::Value>>")]
+    pub clusters: BTreeMap<String, toml::Table>,
     pub git: GitKeys,
     pub hosts: HostsKeys,
+    pub health: Option<HealthKeys>,
     pub roots: RootKeys,
     pub delete: DeleteKeys,
     pub ownership: OwnershipKeys,

@@ -108,6 +108,8 @@ pub struct OidcRuleKeys {
     pub issuer: Option<String>,
     /// The audience of the tokens; `client_id` by default.
     pub audience: Option<String>,
+    /// Limits the role to the clusters of these stages.
+    pub stages: Option<Vec<String>>,
 }
 
 /// TLS for the daemon, with PEM files that are reloaded when they change.

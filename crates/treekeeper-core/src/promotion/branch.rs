@@ -1,0 +1,55 @@
+//! The order of commits on the branch.
+
+use std::collections::BTreeMap;
+
+use crate::model::Revision;
+
+/// The recent commits of the branch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Branch {
+    tip: Option<Revision>,
+    ages: BTreeMap<Revision, usize>,
+}
+
+impl Branch {
+    /// Returns a branch with these commits, newest first.
+    pub fn new(commits: Vec<Revision>) -> Branch {
+        Branch {
+            tip: commits.first().cloned(),
+            ages: commits.into_iter().zip(0..).collect(),
+        }
+    }
+
+    /// Returns the newest commit; `None` before the first fetch.
+    pub fn tip(&self) -> Option<&Revision> {
+        self.tip.as_ref()
+    }
+
+    /// Returns how many commits are newer than this one; `None` if it is not on the branch.
+    pub fn age(&self, commit: &Revision) -> Option<usize> {
+        self.ages.get(commit).copied()
+    }
+
+    /// Returns whether `commit` is on the branch and newer than `other`, which counts as older if it is not.
+    pub fn is_newer(&self, commit: &Revision, other: Option<&Revision>) -> bool {
+        let other = other.and_then(|other| self.age(other)).unwrap_or(usize::MAX);
+        self.age(commit).is_some_and(|age| age < other)
+    }
+
+    /// Returns the newest of these commits that is on the branch.
+    pub fn newest<'a>(&self, commits: impl IntoIterator<Item = &'a Revision>) -> Option<&'a Revision> {
+        let aged = commits
+            .into_iter()
+            .filter_map(|commit| Some((self.age(commit)?, commit)));
+        aged.min().map(|(_, commit)| commit)
+    }
+
+    /// Returns the only commit that starts with these digits.
+    pub fn find(&self, digits: &str) -> Option<&Revision> {
+        let mut found = self
+            .ages
+            .keys()
+            .filter(|commit| commit.as_str().starts_with(digits));
+        found.next().filter(|_| found.next().is_none())
+    }
+}

@@ -1,0 +1,314 @@
+//! Decides which commit each cluster of a stage deploys.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::facts::{Facts, Member, Stage};
+use super::ledger::{Approval, Grant, VERDICTS_MAX, VerdictState};
+use super::wait::Wait;
+use crate::model::Revision;
+
+/// The decision for one stage.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decision {
+    /// The commit that the stage has or is deploying.
+    pub commit: Option<Revision>,
+    /// The newest commit that lacks only an approval.
+    pub unapproved: Option<Revision>,
+    /// By cluster; one that stays at its commit has none.
+    pub aims: BTreeMap<String, Aim>,
+    /// When the decision changes even if the facts do not.
+    pub expires_at: Option<Timestamp>,
+}
+
+/// The next commit of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Aim {
+    pub commit: Revision,
+    /// Why the sync may not start now.
+    pub wait: Option<Wait>,
+}
+
+/// One stage at one moment.
+pub(super) struct Judge<'a> {
+    facts: &'a Facts,
+    index: usize,
+    stage: &'a Stage,
+    now: Timestamp,
+    /// The newest commit that the stage has rejected.
+    floor: Option<&'a Revision>,
+}
+
+impl Facts {
+    /// Returns the decision for a stage.
+    pub fn decide(&self, stage: usize, now: Timestamp) -> Decision {
+        Judge::new(self, stage, now).decide(None)
+    }
+
+    /// Returns the commit that a person's sync of a cluster deploys, or why it may not; without `asked`, it is the one
+    /// that the stage has chosen. The person's cluster goes first among those that wait for their turn.
+    pub fn aim_of_sync(&self, member: &Member, asked: Option<&Revision>, now: Timestamp) -> Option<Aim> {
+        let judge = Judge::new(self, member.stage?, now);
+        let mut decision = judge.decide(Some(&member.name));
+        let aim = decision.aims.remove(&member.name);
+        let commit = asked
+            .or(aim.as_ref().map(|aim| &aim.commit))
+            .or(self.branch.tip())?
+            .clone();
+        let stage = judge.stage.name.clone();
+        let wait = match aim.filter(|aim| aim.commit == commit) {
+            Some(aim) => aim.wait,
+            None if member.current() == Some(&commit) => None,
+            None => judge.gate(member, &commit).or(Some(match decision.commit {
+                Some(other) if other != commit => Wait::OtherCommit { stage, commit: other },
+                _ => Wait::Outdated { stage },
+            })),
+        };
+        Some(Aim { commit, wait })
+    }
+}
+
+impl<'a> Judge<'a> {
+    pub(super) fn new(facts: &'a Facts, index: usize, now: Timestamp) -> Judge<'a> {
+        let floor = facts.branch.newest(facts.rejected(index));
+        Judge {
+            facts,
+            index,
+            stage: &facts.stages[index],
+            now,
+            floor,
+        }
+    }
+
+    fn members(&self) -> impl Iterator<Item = &'a Member> + Clone + use<'a> {
+        self.facts.members_of(self.index)
+    }
+
+    fn decide(&self, first: Option<&str>) -> Decision {
+        let branch = &self.facts.branch;
+        let owned = self
+            .members()
+            .flat_map(|member| member.current().into_iter().chain(&member.standing.applying));
+        let owned: BTreeSet<&Revision> = owned.collect();
+        let held = branch.newest(
+            owned
+                .into_iter()
+                .filter(|it| self.facts.rejection(self.index, it).is_none()),
+        );
+        let kept_until = held.and_then(|held| self.kept_until(held));
+        let mut candidates = self.candidates();
+        candidates.retain(|commit| branch.is_newer(commit, held));
+        let is_granted = |commit, grant| self.members().any(|member| self.has_grant(member, commit, grant));
+        let is_open = |commit| self.members().any(|member| self.gate(member, commit).is_none());
+        let mut ready = candidates.iter().copied().filter(|commit| {
+            (kept_until.is_none() || is_granted(*commit, Grant::Promote)) && is_open(*commit)
+        });
+        let commit = ready.next().or(held);
+        let lacks_approval = |it: &&Revision| {
+            let lacks = |member: &Member| matches!(self.gate(member, it), Some(Wait::Approval { .. }));
+            self.stage.needs_approval
+                && self
+                    .members()
+                    .any(|member| self.needs(member, it) && lacks(member))
+        };
+        let newer = candidates
+            .iter()
+            .copied()
+            .filter(|it| branch.is_newer(it, commit));
+        let unapproved = newer.chain(commit).find(lacks_approval);
+        let mut aims = BTreeMap::new();
+        for member in self.members() {
+            aims.extend(
+                self.aim(member, commit, unapproved)
+                    .map(|aim| (member.name.clone(), aim)),
+            );
+        }
+        let turn_at = commit.and_then(|commit| self.take_turns(commit, first, &mut aims));
+        let opens_at = Some(self.stage.calendar.opens_at(self.now)).filter(|at| *at > self.now);
+        Decision {
+            commit: commit.cloned(),
+            unapproved: unapproved.cloned(),
+            aims,
+            expires_at: [kept_until, opens_at, turn_at].into_iter().flatten().min(),
+        }
+    }
+
+    /// Returns the commits that the stage could take next, newest first.
+    fn candidates(&self) -> Vec<&'a Revision> {
+        let branch = &self.facts.branch;
+        let mut all: Vec<&Revision> = match self.index.checked_sub(1) {
+            None => branch.tip().into_iter().collect(),
+            Some(before) => {
+                let verdicts = self
+                    .facts
+                    .members_of(before)
+                    .take(1)
+                    .flat_map(|it| &it.standing.ledger.verdicts);
+                verdicts
+                    .filter(|it| it.state == VerdictState::Passed)
+                    .map(|it| &it.commit)
+                    .collect()
+            }
+        };
+        all.retain(|commit| branch.is_newer(commit, self.floor));
+        let approvals = self
+            .members()
+            .flat_map(|member| &member.standing.ledger.approvals);
+        all.extend(approvals.filter(|it| self.is_valid(it)).map(|it| &it.commit));
+        all.sort_by_key(|commit| branch.age(commit));
+        all.dedup();
+        all
+    }
+
+    /// Returns until when the stage keeps its commit, unless that has passed, cannot pass, or has timed out.
+    fn kept_until(&self, commit: &Revision) -> Option<Timestamp> {
+        let is_new = |member: &&Member| member.standing.ledger.baseline.as_ref() != Some(commit);
+        let is_stuck = |member: &Member| {
+            member.unreachable.is_none() && self.needs(member, commit) && self.gate(member, commit).is_some()
+        };
+        if self.facts.has_passed(self.index, commit) || self.members().any(is_stuck) {
+            return None;
+        }
+        let deployed = self
+            .members()
+            .filter(is_new)
+            .filter_map(|member| member.verdict(commit));
+        let until = deployed
+            .map(|it| it.since)
+            .max()?
+            .checked_add(self.stage.timeout)
+            .ok()?;
+        (until > self.now).then_some(until)
+    }
+
+    fn needs(&self, member: &Member, commit: &Revision) -> bool {
+        self.facts.branch.is_newer(commit, member.current())
+    }
+
+    fn aim(&self, member: &Member, commit: Option<&Revision>, unapproved: Option<&Revision>) -> Option<Aim> {
+        if let Some(applying) = &member.standing.applying
+            && commit.is_none_or(|commit| !self.facts.branch.is_newer(commit, Some(applying)))
+        {
+            // The gates were checked before this sync started.
+            return Some(Aim {
+                commit: applying.clone(),
+                wait: None,
+            });
+        }
+        let commit = commit
+            .into_iter()
+            .chain(unapproved)
+            .find(|commit| self.needs(member, commit))?;
+        let closed = || {
+            self.closed()
+                .filter(|_| !self.has_grant(member, commit, Grant::Promote))
+        };
+        let is_unapproved = Some(commit) == unapproved && !self.has_grant(member, commit, Grant::Approve);
+        let approval = is_unapproved.then(|| Wait::Approval {
+            stage: self.stage.name.clone(),
+        });
+        Some(Aim {
+            commit: commit.clone(),
+            wait: self.gate(member, commit).or(approval).or_else(closed),
+        })
+    }
+
+    /// Returns why a cluster may not have a commit, whatever the time is.
+    pub(super) fn gate(&self, member: &Member, commit: &Revision) -> Option<Wait> {
+        if let Some((cluster, verdict)) = self.facts.rejection(self.index, commit) {
+            return Some(Wait::rejected(&cluster.name, verdict));
+        }
+        if self.has_grant(member, commit, Grant::Promote) {
+            return None;
+        }
+        let is_approved = self.has_grant(member, commit, Grant::Approve);
+        let approval = || Wait::Approval {
+            stage: self.stage.name.clone(),
+        };
+        self.earlier_gate(commit, is_approved)
+            .or_else(|| (self.stage.needs_approval && !is_approved).then(approval))
+    }
+
+    /// Returns why the earlier stages keep a commit from this one.
+    pub(super) fn earlier_gate(&self, commit: &Revision, is_approved: bool) -> Option<Wait> {
+        if self.facts.branch.age(commit).is_none() {
+            return Some(Wait::OffBranch);
+        }
+        if let Some((cluster, verdict)) =
+            (0..self.index).find_map(|stage| self.facts.rejection(stage, commit))
+        {
+            return Some(Wait::rejected(&cluster.name, verdict));
+        }
+        // It had passed when it was approved, which may be longer ago than a ledger reaches.
+        let has_dropped_it = |member: &Member| {
+            let is_full = member.standing.ledger.verdicts.len() >= VERDICTS_MAX;
+            is_approved && is_full && member.unreachable.is_none() && member.verdict(commit).is_none()
+        };
+        let before = self.index.checked_sub(1)?;
+        let has_passed = self
+            .facts
+            .members_of(before)
+            .all(|it| it.has_passed(commit) || has_dropped_it(it));
+        (!has_passed).then(|| Wait::NotPassed {
+            stage: self.facts.stages[before].name.clone(),
+        })
+    }
+
+    fn has_grant(&self, member: &Member, commit: &Revision, grant: Grant) -> bool {
+        let mut approvals = member.standing.ledger.approvals.iter();
+        approvals.any(|it| it.commit == *commit && it.grant == grant && self.is_valid(it))
+    }
+
+    fn is_valid(&self, approval: &Approval) -> bool {
+        let branch = &self.facts.branch;
+        let was_known = approval.despite.as_ref() == self.floor && branch.age(&approval.commit).is_some();
+        was_known || branch.is_newer(&approval.commit, self.floor)
+    }
+
+    fn closed(&self) -> Option<Wait> {
+        let opens_at = self.stage.calendar.opens_at(self.now);
+        match self.stage.calendar.freeze_at(self.now) {
+            Some(freeze) => Some(Wait::Freeze {
+                until: freeze.until,
+                reason: freeze.reason.clone(),
+            }),
+            None => (opens_at > self.now).then_some(Wait::Window { opens_at }),
+        }
+    }
+
+    /// Makes the clusters beyond `max_parallel` wait, and returns when the first busy one times out.
+    ///
+    /// The order depends only on the facts, so replicas that lead different clusters agree on it.
+    fn take_turns(
+        &self,
+        commit: &Revision,
+        first: Option<&str>,
+        aims: &mut BTreeMap<String, Aim>,
+    ) -> Option<Timestamp> {
+        let limit = self.stage.max_parallel?;
+        let reachable = self.members().filter(|member| member.unreachable.is_none());
+        let busy = reachable.clone().filter_map(|member| member.verdict(commit));
+        let busy = busy.filter(|it| it.state == VerdictState::Watching && !it.watch.is_settled);
+        let ends = busy.filter_map(|it| it.since.checked_add(self.stage.timeout).ok());
+        let ends: Vec<Timestamp> = ends.filter(|end| *end > self.now).collect();
+        let is_ready = |member: &&Member| aims.get(&member.name).is_some_and(|aim| aim.wait.is_none());
+        let mut queue: Vec<&Member> = self.members().filter(is_ready).collect();
+        queue.sort_by_key(|member| {
+            let is_hindered = member.unreachable.is_some() || member.standing.trouble.is_some();
+            (
+                member.standing.applying.is_none(),
+                first != Some(&member.name),
+                is_hindered,
+            )
+        });
+        for member in queue.into_iter().skip(limit.saturating_sub(ends.len())) {
+            let aim = aims
+                .get_mut(&member.name)
+                .filter(|_| member.standing.applying.is_none());
+            aim.into_iter()
+                .for_each(|aim| aim.wait = Some(Wait::Turn { limit }));
+        }
+        ends.into_iter().min()
+    }
+}

@@ -1,0 +1,156 @@
+//! The input of every decision about promotion: the stages, the branch, and the state of each cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::branch::Branch;
+use super::calendar::Calendar;
+use super::ledger::{Ledger, Verdict, VerdictState};
+use crate::gate::{self, HostRules};
+use crate::model::cluster::ClusterReading;
+use crate::model::{ClusterVersion, Revision};
+
+/// Everything that is known about a fleet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Facts {
+    /// In the order of promotion; without any, every cluster follows its branch.
+    pub stages: Arc<[Stage]>,
+    /// Sorted by name.
+    pub members: Vec<Member>,
+    pub branch: Arc<Branch>,
+}
+
+/// A group of clusters that deploy a commit together.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stage {
+    pub name: String,
+    pub soak: Duration,
+    /// How long it keeps a commit that neither passes nor fails, after the last cluster has deployed it.
+    pub timeout: Duration,
+    pub needs_approval: bool,
+    /// How many clusters may be between their sync and the end of their health period.
+    pub max_parallel: Option<usize>,
+    pub calendar: Calendar,
+}
+
+/// One cluster of a fleet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Member {
+    pub name: String,
+    /// The index of its stage.
+    pub stage: Option<usize>,
+    /// As it was last read; empty if it never was.
+    pub standing: Standing,
+    /// Why it cannot be read now; safe to print.
+    pub unreachable: Option<String>,
+}
+
+/// The state of one cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    pub ledger: Arc<Ledger>,
+    /// The commit of an incomplete sync.
+    pub applying: Option<Revision>,
+    /// Why it cannot deploy another commit now, with a sentence that is safe to print.
+    pub trouble: Option<(Trouble, String)>,
+}
+
+/// A reason why a cluster cannot deploy another commit, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trouble {
+    Stopped,
+    Blocked,
+    Pinned,
+    Paused,
+    Converging,
+}
+
+impl Standing {
+    /// Returns the state of a cluster whose ledger has followed this reading.
+    pub fn of(cluster: &ClusterReading, ledger: Ledger, rules: &HostRules, now: Timestamp) -> Standing {
+        let applying = cluster.state.state().and_then(|state| state.to.clone());
+        let stop = gate::stopped(cluster, &gate::Policy::default(), None);
+        let trouble = match (stop, cluster.pin()) {
+            (Some(stop), _) => Some((Trouble::Stopped, stop.to_string())),
+            (_, Some(pin)) => Some((
+                Trouble::Pinned,
+                format!("the cluster is pinned {}", pin.reported()),
+            )),
+            _ if applying.is_some() || ledger.current.is_none() => None,
+            _ if cluster.version() == Ok(ClusterVersion::Paused) => {
+                Some((Trouble::Paused, "host deploys are paused".to_owned()))
+            }
+            _ if gate::has_converged(cluster, rules, now) => None,
+            _ => Some((Trouble::Converging, "hosts have not converged".to_owned())),
+        };
+        Standing {
+            ledger: Arc::new(ledger),
+            applying,
+            trouble,
+        }
+    }
+
+    /// Adds a trouble that the reading does not show; the more serious one stays.
+    pub fn hinder(&mut self, trouble: Option<(Trouble, String)>) {
+        self.trouble = self.trouble.take().into_iter().chain(trouble).min();
+    }
+}
+
+impl Member {
+    /// Returns the commit that it has.
+    pub fn current(&self) -> Option<&Revision> {
+        self.standing.ledger.current.as_ref()
+    }
+
+    pub(super) fn verdict(&self, commit: &Revision) -> Option<&Verdict> {
+        self.standing.ledger.verdict(commit)
+    }
+
+    /// Returns whether it is reachable and the commit has passed in it.
+    pub fn has_passed(&self, commit: &Revision) -> bool {
+        self.unreachable.is_none()
+            && self
+                .verdict(commit)
+                .is_some_and(|it| it.state == VerdictState::Passed)
+    }
+}
+
+impl Facts {
+    /// Returns the index of a stage.
+    pub fn stage(&self, name: &str) -> Option<usize> {
+        self.stages.iter().position(|stage| stage.name == name)
+    }
+
+    /// Returns a cluster.
+    pub fn member(&self, name: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.name == name)
+    }
+
+    /// Returns the clusters of a stage.
+    pub fn members_of(&self, stage: usize) -> impl Iterator<Item = &Member> + Clone {
+        self.members
+            .iter()
+            .filter(move |member| member.stage == Some(stage))
+    }
+
+    /// Returns whether a commit has passed in every cluster of a stage.
+    pub fn has_passed(&self, stage: usize, commit: &Revision) -> bool {
+        self.members_of(stage).all(|member| member.has_passed(commit))
+    }
+
+    /// Returns a cluster of a stage in which a commit failed or was rolled back.
+    pub fn rejection(&self, stage: usize, commit: &Revision) -> Option<(&Member, &Verdict)> {
+        self.members_of(stage)
+            .find_map(|member| Some((member, member.verdict(commit).filter(|it| it.is_rejected())?)))
+    }
+
+    /// Returns the commits that failed or were rolled back in a stage.
+    pub(super) fn rejected(&self, stage: usize) -> impl Iterator<Item = &Revision> {
+        let verdicts = self
+            .members_of(stage)
+            .flat_map(|member| &member.standing.ledger.verdicts);
+        verdicts.filter(|it| it.is_rejected()).map(|it| &it.commit)
+    }
+}

@@ -1,0 +1,331 @@
+//! The verdicts and approvals that one cluster stores.
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::model::cluster::ClusterReading;
+use crate::model::{Revision, printable};
+
+/// The znode of the ledger.
+pub const LEDGER_PATH: &str = "/treekeeper/promotion";
+
+/// The znode is rewritten after every health check, so it stays at about 30 KB.
+pub(super) const VERDICTS_MAX: usize = 100;
+
+const APPROVALS_MAX: usize = 20;
+
+/// Digits of the tree digest that a verdict keeps.
+const DIGEST_DIGITS: usize = 32;
+
+/// The verdicts and approvals of one cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ledger {
+    /// The commit that the cluster had when it was last read.
+    pub current: Option<Revision>,
+    /// The commit that it had before the ledger existed.
+    pub baseline: Option<Revision>,
+    /// One for each commit, oldest first.
+    pub verdicts: Vec<Verdict>,
+    pub approvals: Vec<Approval>,
+}
+
+/// The result of watching one commit in one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Verdict {
+    pub commit: Revision,
+    pub state: VerdictState,
+    /// When the watch began.
+    pub since: Timestamp,
+    /// How long the commit has been healthy with converged hosts.
+    #[serde(default)]
+    pub healthy_ms: u64,
+    /// How long that must last for it to pass.
+    #[serde(default)]
+    pub required_ms: u64,
+    /// Failed checks in a row.
+    #[serde(default)]
+    pub failures: u32,
+    /// Why it failed, or why the last check did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The commit that the cluster returned to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rolled_back_to: Option<Revision>,
+    /// Why the cluster was not rolled back automatically.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_rollback: Option<String>,
+    /// Internal bookkeeping, which may change in any release.
+    #[serde(default)]
+    #[schemars(with = "serde_json::Value")]
+    pub(super) watch: Progress,
+}
+
+/// The state of a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum VerdictState {
+    Watching,
+    Passed,
+    Failed,
+    /// A rollback undid it, although it had not failed.
+    RolledBack,
+    /// Another commit replaced it during the watch.
+    #[serde(other)]
+    Superseded,
+}
+
+/// Everything that the next leader needs to continue a watch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Progress {
+    pub tree: Option<String>,
+    pub checked_at: Option<Timestamp>,
+    /// Whether the last check was healthy with converged hosts, so that the time since then counts.
+    pub is_counting: bool,
+    /// Whether the health period is over, even if the soak is not.
+    pub is_settled: bool,
+    /// Whether it has the tree of a commit that had passed.
+    pub is_proven: bool,
+    /// Whether a failure is only reported: the commit was there before the ledger, or a rollback chose it.
+    pub only_reports: bool,
+    /// How often the response to its failure was begun; `None` unless a response is due.
+    pub responses: Option<u32>,
+}
+
+/// A person's permission for one commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Approval {
+    pub commit: Revision,
+    pub grant: Grant,
+    pub by: String,
+    pub at: Timestamp,
+    /// The newest commit that the stage had rejected by then. A later rejection cancels approvals of older commits.
+    #[serde(default)]
+    pub despite: Option<Revision>,
+}
+
+/// The kind of an approval.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase", const_into_str)]
+pub enum Grant {
+    /// Satisfies a stage that requires approval.
+    Approve,
+    /// Skips earlier stages, approval, windows and freezes.
+    Promote,
+}
+
+impl Verdict {
+    /// Returns whether the commit failed or was rolled back.
+    pub fn is_rejected(&self) -> bool {
+        matches!(self.state, VerdictState::Failed | VerdictState::RolledBack)
+    }
+
+    /// Returns whether its hosts have converged and its health period is over, even if the soak is not.
+    pub fn is_settled(&self) -> bool {
+        self.state == VerdictState::Passed
+            || (self.state == VerdictState::Watching && self.watch.is_settled && self.failures == 0)
+    }
+
+    /// Returns whether its failure still awaits a stop or a rollback.
+    pub fn is_responding(&self) -> bool {
+        self.watch.responses.is_some()
+    }
+
+    fn new(commit: Revision, tree: Option<String>, now: Timestamp) -> Verdict {
+        Verdict {
+            commit,
+            state: VerdictState::Watching,
+            since: now,
+            healthy_ms: 0,
+            required_ms: 0,
+            failures: 0,
+            reason: None,
+            rolled_back_to: None,
+            no_rollback: None,
+            watch: Progress {
+                tree,
+                ..Progress::default()
+            },
+        }
+    }
+
+    /// Continues the watch of a commit with the same tree.
+    fn inherit(&mut self, previous: &Verdict) {
+        match previous.state {
+            VerdictState::Passed => self.watch.is_proven = true,
+            VerdictState::Watching => {
+                (self.healthy_ms, self.required_ms) = (previous.healthy_ms, previous.required_ms);
+                (self.failures, self.watch) = (previous.failures, previous.watch.clone());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Ledger {
+    /// Reads the data of [`LEDGER_PATH`].
+    ///
+    /// # Errors
+    /// Why it is not a ledger; safe to print.
+    pub fn read(data: &[u8]) -> Result<Ledger, String> {
+        serde_json::from_slice(data).map_err(|error| printable(&error.to_string()).into_owned())
+    }
+
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("a ledger is plain JSON"))
+    }
+
+    /// Returns the first ledger of a cluster.
+    pub fn first(cluster: &ClusterReading) -> Ledger {
+        Ledger {
+            baseline: cluster.current(),
+            ..Ledger::default()
+        }
+    }
+
+    /// Returns the verdict of a commit.
+    pub fn verdict(&self, commit: &Revision) -> Option<&Verdict> {
+        self.verdicts.get(self.place(commit)?)
+    }
+
+    /// Returns the verdict of the cluster's commit.
+    pub fn current_verdict(&self) -> Option<&Verdict> {
+        self.verdict(self.current.as_ref()?)
+    }
+
+    /// Returns the verdict that people care about: that of the newest commit, even if it was rolled back.
+    pub fn latest(&self) -> Option<&Verdict> {
+        let current = self
+            .current_verdict()
+            .filter(|it| it.state == VerdictState::Failed);
+        current.or(self.verdicts.last())
+    }
+
+    /// Returns the commit to which a failure of the current one returns.
+    pub fn last_good(&self) -> Option<&Revision> {
+        let earlier = &self.verdicts[..self.place(self.current.as_ref()?)?];
+        let passed = earlier.iter().rfind(|it| it.state == VerdictState::Passed);
+        let is_baseline = |it: &&Verdict| Some(&it.commit) == self.baseline.as_ref() && !it.is_rejected();
+        passed
+            .or_else(|| earlier.iter().find(is_baseline))
+            .map(|it| &it.commit)
+    }
+
+    /// Returns the commit that [`Ledger::follow`] would record, if the cluster has changed to another one.
+    pub fn unrecorded(&self, cluster: &ClusterReading) -> Option<Revision> {
+        let commit = match cluster.pin() {
+            // An interrupted rollback already rejects the commit that it leaves.
+            Some(pin) if cluster.state.is_applying() => Some(pin.commit.clone()),
+            _ => cluster.current(),
+        };
+        commit.filter(|commit| Some(commit) != self.current.as_ref())
+    }
+
+    /// Records that the cluster has changed to another commit, if it has. The digest of a tree does not cover ACLs,
+    /// so `has_changed_acls` says whether the last deployment changed any.
+    pub fn follow(&mut self, cluster: &ClusterReading, has_changed_acls: bool, now: Timestamp) {
+        let Some(commit) = self.unrecorded(cluster) else {
+            return;
+        };
+        let state = cluster.state.state().filter(|_| !cluster.state.is_applying());
+        let tree = state.and_then(|state| state.tree_sha256.as_deref());
+        let mut new = Verdict::new(
+            commit.clone(),
+            tree.map(|it| format!("{it:.DIGEST_DIGITS$}")),
+            now,
+        );
+        let left = self
+            .current
+            .replace(commit.clone())
+            .and_then(|left| self.place(&left));
+        let place = self.place(&commit);
+        if place.map_or(cluster.pin().is_some(), |place| Some(place) < left) {
+            return self.go_back(place, new);
+        }
+        new.watch.only_reports = self.verdicts.is_empty() && self.baseline.as_ref() == Some(&commit);
+        if let Some(previous) = left.map(|left| &mut self.verdicts[left]) {
+            if new.watch.tree.is_some() && new.watch.tree == previous.watch.tree && !has_changed_acls {
+                new.inherit(previous);
+            }
+            previous.watch = Progress::default();
+            if previous.state == VerdictState::Watching {
+                previous.state = VerdictState::Superseded;
+            }
+        }
+        self.verdicts.retain(|verdict| verdict.commit != commit);
+        self.verdicts.push(new);
+        self.trim();
+    }
+
+    /// Records an approval; a promotion also lifts an earlier rejection of its commit.
+    pub fn approve(&mut self, approval: Approval) {
+        if approval.grant == Grant::Promote {
+            self.forgive(&approval.commit, approval.at);
+        }
+        self.approvals
+            .retain(|it| (&it.commit, it.grant) != (&approval.commit, approval.grant));
+        self.approvals.push(approval);
+        self.approvals
+            .drain(..self.approvals.len().saturating_sub(APPROVALS_MAX));
+    }
+
+    /// Lifts the rejection of a commit; if the cluster has it, it is watched again.
+    pub fn forgive(&mut self, commit: &Revision, now: Timestamp) {
+        let Some(place) = self
+            .place(commit)
+            .filter(|place| self.verdicts[*place].is_rejected())
+        else {
+            return;
+        };
+        let old = self.verdicts.remove(place);
+        if self.current.as_ref() == Some(commit) {
+            self.verdicts
+                .insert(place, Verdict::new(old.commit, old.watch.tree, now));
+        }
+    }
+
+    pub(super) fn current_verdict_mut(&mut self) -> Option<&mut Verdict> {
+        let place = self.place(self.current.as_ref()?)?;
+        self.verdicts.get_mut(place)
+    }
+
+    /// Rejects everything that a rollback to the verdict at `place` has undone; `None` is before all verdicts.
+    fn go_back(&mut self, place: Option<usize>, mut new: Verdict) {
+        for undone in &mut self.verdicts[place.map_or(0, |place| place + 1)..] {
+            undone.rolled_back_to.get_or_insert_with(|| new.commit.clone());
+            undone.watch = Progress::default();
+            if undone.state != VerdictState::Failed {
+                (undone.state, undone.reason) = (VerdictState::RolledBack, None);
+            }
+        }
+        new.watch.only_reports = true;
+        match place.map(|place| &mut self.verdicts[place]) {
+            Some(old) if old.state == VerdictState::Superseded => *old = new,
+            Some(old) => old.watch.tree = new.watch.tree,
+            None => self.verdicts.insert(0, new),
+        }
+        self.trim();
+    }
+
+    /// Drops the oldest verdict of a full ledger, except those that a rollback needs.
+    fn trim(&mut self) {
+        let needed = [self.current.as_ref(), self.last_good()];
+        let oldest = self
+            .verdicts
+            .iter()
+            .position(|it| !needed.contains(&Some(&it.commit)));
+        if let Some(oldest) = oldest.filter(|_| self.verdicts.len() > VERDICTS_MAX) {
+            self.verdicts.remove(oldest);
+        }
+    }
+
+    fn place(&self, commit: &Revision) -> Option<usize> {
+        self.verdicts
+            .iter()
+            .rposition(|verdict| verdict.commit == *commit)
+    }
+}

@@ -1,0 +1,25 @@
+//! Health verdicts, and the promotion of commits from one stage of clusters to the next.
+//!
+//! Each cluster stores a [`Ledger`]. [`Facts`] holds the ledgers of all clusters and decides which commit each may
+//! deploy. Nothing here reads a clock, a cluster or git.
+
+mod branch;
+mod calendar;
+mod decide;
+mod facts;
+mod grant;
+mod ledger;
+mod wait;
+mod watch;
+
+pub use branch::Branch;
+pub use calendar::{Calendar, Freeze, Window};
+pub use decide::{Aim, Decision};
+pub use facts::{Facts, Member, Stage, Standing, Trouble};
+pub use grant::GrantFault;
+pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, Verdict, VerdictState};
+pub use wait::Wait;
+pub use watch::{Due, HostsState, OnFailure, WatchRules};
+
+#[cfg(test)]
+mod tests;

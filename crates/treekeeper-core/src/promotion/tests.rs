@@ -1,0 +1,333 @@
+use std::sync::Arc;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use jiff::Timestamp;
+use jiff::civil::{Weekday, time};
+use jiff::tz::{TimeZone, offset};
+
+use super::*;
+use crate::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateReading};
+use crate::model::{DataVersion, Revision};
+
+const RULES: WatchRules = WatchRules {
+    every: Duration::from_secs(10),
+    timeout: Duration::from_secs(10),
+    period: Duration::from_secs(30),
+    soak: Duration::from_secs(60),
+    failures: 2,
+    on_failure: OnFailure::Rollback,
+};
+
+fn commit(digit: char) -> Revision {
+    Revision::parse(&digit.to_string().repeat(40)).unwrap()
+}
+
+/// Seconds after a Monday's midnight in UTC.
+fn at(seconds: i64) -> Timestamp {
+    "2026-01-05T00:00:00Z".parse::<Timestamp>().unwrap() + jiff::SignedDuration::from_secs(seconds)
+}
+
+fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
+    let mut state = ClusterState::initial(LockStyle::default(), "ada", "");
+    (state.commit, state.tree_sha256) = (Some(commit(digit)), Some(tree.to_string()));
+    state.pinned = is_pinned.then(|| Pin {
+        commit: commit(digit),
+        by: "ada".to_owned(),
+        at: String::new(),
+    });
+    ClusterReading {
+        state: StateReading::Present(Box::new(state), DataVersion(0)),
+        ..ClusterReading::default()
+    }
+}
+
+fn check(ledger: &mut Ledger, result: Result<(), &str>, seconds: impl IntoIterator<Item = i64>) {
+    for second in seconds {
+        ledger.note_hosts(&HostsState::Converged, &RULES);
+        ledger.note_check(result, &HostsState::Converged, &RULES, at(second));
+    }
+}
+
+/// Plays words: a commit is deployed, and then passes (`+`), fails (`!`), or is pinned by a rollback (`<`).
+fn ledger(story: &str) -> Ledger {
+    let mut ledger = Ledger::default();
+    for word in story.split_whitespace() {
+        let digit = word.chars().next().unwrap();
+        ledger.follow(&reading(digit, digit, word.ends_with('<')), false, at(0));
+        match &word[1..] {
+            "+" => check(&mut ledger, Ok(()), (0..=60).step_by(10)),
+            "!" => check(&mut ledger, Err("it is down"), [0, 10]),
+            _ => {}
+        }
+    }
+    ledger
+}
+
+/// Returns dev and prod with these stories, on a branch from 1 to `tip`.
+fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
+    let stage = |name: &str| Stage {
+        name: name.to_owned(),
+        timeout: Duration::from_secs(900),
+        ..Stage::default()
+    };
+    let member = |stage: usize, (index, story): (usize, &&str)| Member {
+        name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
+        stage: Some(stage),
+        standing: Standing {
+            ledger: Arc::new(ledger(story)),
+            ..Standing::default()
+        },
+        unreachable: None,
+    };
+    let members = dev.iter().enumerate().map(|it| member(0, it));
+    Facts {
+        stages: [stage("dev"), stage("prod")].into(),
+        members: members
+            .chain(prod.iter().enumerate().map(|it| member(1, it)))
+            .collect(),
+        branch: Arc::new(Branch::new(('1'..=tip).rev().map(commit).collect())),
+    }
+}
+
+fn prod(facts: &mut Facts) -> &mut Stage {
+    &mut Arc::make_mut(&mut facts.stages)[1]
+}
+
+fn aims(facts: &Facts, second: i64) -> String {
+    let aims = (0..2).flat_map(|stage| facts.decide(stage, at(second)).aims);
+    let line = |(name, aim): (String, Aim)| match aim.wait {
+        Some(wait) => format!("{name}: {:.1}, but {wait}", aim.commit),
+        None => format!("{name}: {:.1}", aim.commit),
+    };
+    aims.map(line).collect::<Vec<_>>().join("; ")
+}
+
+fn grant(facts: &mut Facts, grant: Grant, digit: char) -> Result<(), GrantFault> {
+    let approval = facts.approval(1, (grant, &commit(digit)), "ada", at(0))?;
+    let admitted = facts.members.iter_mut().filter(|member| member.stage == Some(1));
+    admitted.for_each(|member| Arc::make_mut(&mut member.standing.ledger).approve(approval.clone()));
+    Ok(())
+}
+
+#[test]
+fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
+    assert_eq!(aims(&fleet('3', &["1+ 2"], &["1+"]), 899), "");
+    assert_eq!(aims(&fleet('3', &["1+ 2"], &["1+"]), 900), "dev-1: 3");
+    assert_eq!(aims(&fleet('3', &["1+ 2+"], &["1+"]), 0), "dev-1: 3; prod-1: 2");
+    assert_eq!(aims(&fleet('3', &["1+ 2! 1"], &["1+"]), 0), "dev-1: 3");
+    assert_eq!(aims(&fleet('3', &["1+ 2+", "1+"], &["1+"]), 0), "dev-2: 2");
+    assert_eq!(
+        fleet('3', &["1+ 2"], &["1+"]).decide(0, at(0)).expires_at,
+        Some(at(900))
+    );
+}
+
+#[test]
+fn an_unreachable_cluster_has_not_passed() {
+    let mut facts = fleet('2', &["1+ 2+", "1+ 2+"], &["1+"]);
+    facts.members[1].unreachable = Some("down".to_owned());
+    assert_eq!(aims(&facts, 0), "");
+}
+
+#[test]
+fn a_failure_or_a_rollback_keeps_a_commit_from_every_later_cluster() {
+    assert_eq!(aims(&fleet('2', &["1+ 2+ 1<"], &["1+"]), 0), "");
+    assert_eq!(aims(&fleet('3', &["1+ 2+ 3+ 1<"], &["1+"]), 0), "");
+    assert_eq!(aims(&fleet('2', &["1+ 2! 1", "1+"], &["1+"]), 0), "");
+    assert_eq!(aims(&fleet('3', &["1+ 2+ 1< 3+"], &["1+"]), 0), "prod-1: 3");
+    // Nor does prod try an older commit instead of the one that failed in it.
+    assert_eq!(aims(&fleet('3', &["1+ 2+ 3+"], &["1+ 3! 1", "1+"]), 0), "");
+}
+
+#[test]
+fn an_approval_admits_one_commit_that_has_passed_and_is_newer() {
+    let mut facts = fleet('5', &["1+ 2+ 3+ 4+ 5"], &["1+ 2+"]);
+    assert_eq!(
+        grant(&mut facts, Grant::Approve, '3'),
+        Err(GrantFault::NotRequired)
+    );
+    prod(&mut facts).needs_approval = true;
+    assert_eq!(aims(&facts, 0), "prod-1: 4, but stage prod requires an approval");
+    assert_snapshot!(grant(&mut facts, Grant::Approve, '5').unwrap_err(), @"it has not passed stage dev");
+    assert_eq!(grant(&mut facts, Grant::Approve, '2'), Err(GrantFault::NotNewer));
+    assert_eq!(grant(&mut facts, Grant::Approve, '1'), Err(GrantFault::NotNewer));
+    grant(&mut facts, Grant::Approve, '3').unwrap();
+    assert_eq!(aims(&facts, 0), "prod-1: 3");
+}
+
+#[test]
+fn an_approval_in_another_cluster_admits_nothing() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
+    prod(&mut facts).needs_approval = true;
+    let approval = facts
+        .approval(1, (Grant::Approve, &commit('2')), "ada", at(0))
+        .unwrap();
+    for member in &mut facts.members[..2] {
+        Arc::make_mut(&mut member.standing.ledger).approve(approval.clone());
+    }
+    assert_eq!(
+        aims(&facts, 0),
+        "prod-1: 2; prod-2: 2, but stage prod requires an approval"
+    );
+}
+
+#[test]
+fn a_promotion_skips_the_gates_but_does_not_survive_its_own_failure() {
+    let mut facts = fleet('3', &["1+ 3! 1"], &["1+ 2"]);
+    prod(&mut facts).needs_approval = true;
+    prod(&mut facts).calendar.freezes = vec![Freeze {
+        from: at(0),
+        until: at(9_000),
+        reason: None,
+    }];
+    grant(&mut facts, Grant::Promote, '3').unwrap();
+    assert_eq!(aims(&facts, 0), "prod-1: 3");
+    let own = Arc::make_mut(&mut facts.members[1].standing.ledger);
+    own.follow(&reading('3', '3', false), false, at(0));
+    check(own, Err("it is down"), [0, 10]);
+    own.follow(&reading('1', '1', false), false, at(0));
+    assert_eq!(aims(&facts, 0), "");
+    grant(&mut facts, Grant::Promote, '3').unwrap();
+    assert_eq!(aims(&facts, 0), "prod-1: 3");
+}
+
+#[test]
+fn a_persons_sync_has_the_same_gates() {
+    let facts = fleet('4', &["1+ 2+ 3+ 4"], &["1+"]);
+    let asked = |digit: Option<char>| {
+        let aim = facts
+            .aim_of_sync(&facts.members[1], digit.map(commit).as_ref(), at(0))
+            .unwrap();
+        format!(
+            "{:.1} {}",
+            aim.commit,
+            aim.wait.map(|wait| wait.to_string()).unwrap_or_default()
+        )
+    };
+    assert_eq!([None, Some('1'), Some('3')].map(asked), ["3 ", "1 ", "3 "]);
+    assert_eq!(asked(Some('4')), "4 it has not passed stage dev");
+    assert_eq!(asked(Some('2')), "2 stage prod is on 333333333333");
+    assert_eq!(asked(Some('9')), "9 it is not on the branch");
+}
+
+#[test]
+fn max_parallel_counts_busy_clusters_and_skips_those_that_are_down() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+", "1+ 2", "1+ 2+"]);
+    prod(&mut facts).max_parallel = Some(2);
+    assert!(aims(&facts, 0).starts_with("prod-1: 2; prod-2: 2, but the stage deploys to 2"));
+    facts.members[1].unreachable = Some("down".to_owned());
+    assert!(aims(&facts, 0).ends_with("; prod-2: 2"));
+}
+
+#[test]
+fn windows_follow_their_zone_and_freezes_postpone_them() {
+    let zone = TimeZone::fixed(offset(1));
+    let window = |days: &[Weekday], from, to| Window {
+        days: days.to_vec(),
+        from: time(from, 0, 0, 0),
+        to: time(to, 0, 0, 0),
+        zone: zone.clone(),
+    };
+    let opens = |calendar: &Calendar, hour: i64| {
+        calendar
+            .opens_at(at(hour * 3_600))
+            .duration_since(at(0))
+            .as_hours()
+    };
+    let mut calendar = Calendar {
+        windows: vec![window(&[Weekday::Monday], 9, 16)],
+        freezes: Vec::new(),
+    };
+    assert_eq!([0, 8, 14, 15].map(|hour| opens(&calendar, hour)), [8, 8, 14, 176]);
+    calendar.freezes.push(Freeze {
+        from: at(0),
+        until: at(86_400),
+        reason: None,
+    });
+    assert_eq!(opens(&calendar, 0), 176);
+    let night = Calendar {
+        windows: vec![window(&[Weekday::Sunday], 22, 4)],
+        freezes: Vec::new(),
+    };
+    assert_eq!([2, 3].map(|hour| opens(&night, hour)), [2, 165]);
+
+    let mut facts = fleet('2', &["1+ 2+"], &["1+"]);
+    prod(&mut facts).calendar = night;
+    assert_eq!(
+        aims(&facts, 10_800),
+        "prod-1: 2, but the next deployment window opens at 2026-01-11T21:00:00Z"
+    );
+    assert_eq!(facts.decide(1, at(10_800)).expires_at, Some(at(165 * 3_600)));
+}
+
+#[test]
+fn time_without_checks_does_not_count() {
+    let mut ledger = ledger("1");
+    check(&mut ledger, Ok(()), [0, 10, 9_000]);
+    assert_eq!(
+        ledger.verdicts[0].sentence(),
+        "111111111111 is healthy, with 30s to go"
+    );
+    check(&mut ledger, Err("it is down"), [9_010]);
+    check(&mut ledger, Ok(()), [9_020, 9_030, 9_040]);
+    assert_eq!(ledger.verdicts[0].state, VerdictState::Watching);
+    check(&mut ledger, Ok(()), [9_050]);
+    assert_eq!(ledger.verdicts[0].state, VerdictState::Passed);
+}
+
+#[test]
+fn a_commit_without_changes_owes_only_the_rest_of_the_soak() {
+    let after = |story: &str, checked: &[i64], has_changed_acls| {
+        let mut ledger = ledger(story);
+        check(&mut ledger, Ok(()), checked.to_vec());
+        ledger.follow(&reading('2', '1', false), has_changed_acls, at(20));
+        ledger.note_hosts(&HostsState::Converged, &RULES);
+        ledger.verdicts[1].sentence()
+    };
+    assert_eq!(after("1+", &[], false), "222222222222 has passed");
+    assert_eq!(
+        after("1", &[0, 10, 20], false),
+        "222222222222 is healthy, with 40s to go"
+    );
+    assert_eq!(after("1!", &[], false), "222222222222 has not been checked yet");
+    assert_eq!(after("1+", &[], true), "222222222222 has not been checked yet");
+}
+
+#[test]
+fn a_rollback_goes_to_the_last_pass_and_is_never_rolled_back() {
+    let failed = ledger("1+ 2+ 3 4!");
+    assert_eq!(failed.last_good(), Some(&commit('2')));
+    assert_eq!(
+        failed.due(&HostsState::Converged, &RULES, at(20)),
+        Due::Response(0)
+    );
+    for story in ["1+ 2+ 3 4! 2", "1+ 3 4! 3!"] {
+        assert_eq!(
+            ledger(story).due(&HostsState::Converged, &RULES, at(20)),
+            Due::Nothing
+        );
+    }
+    let mut adopted = Ledger::first(&reading('1', '1', false));
+    ['1', '2']
+        .into_iter()
+        .for_each(|digit| adopted.follow(&reading(digit, digit, false), false, at(0)));
+    assert_eq!(adopted.last_good(), Some(&commit('1')));
+}
+
+#[test]
+fn a_full_ledger_keeps_the_last_pass() {
+    let mut ledger = ledger("1+");
+    for number in 0..300 {
+        let mut next = reading('2', '2', false);
+        if let StateReading::Present(state, _) = &mut next.state {
+            state.commit = Revision::parse(&format!("{number:040x}"));
+        }
+        ledger.follow(&next, false, at(0));
+    }
+    assert_eq!(
+        (ledger.verdicts.len(), ledger.last_good()),
+        (100, Some(&commit('1')))
+    );
+    assert_eq!(Ledger::read(&ledger.to_bytes()), Ok(ledger));
+}

@@ -1,0 +1,118 @@
+//! One daemon for 100 clusters, beside the same daemon for one: the time of a push, its fetches, and memory.
+
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use treekeeper_testkit::http;
+use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::waiting::wait;
+
+use crate::daemon::PACE;
+use crate::measure::{Budget, Report, Samples};
+use crate::support::fleet::{Fleet, SECRET};
+use crate::{Options, process};
+
+const CLUSTERS: usize = 100;
+const ZNODES: usize = 1_000;
+
+/// Pushes that are not measured: the server compiles its code in them.
+const WARM_UP: usize = 5;
+
+/// The results of one daemon.
+struct Run {
+    push: Samples,
+    fetches: f64,
+    peak_bytes: usize,
+}
+
+/// Measures both daemons.
+pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    let [many, one] = [CLUSTERS, 1].map(|clusters| run(clusters, options.runs * 3, zookeeper));
+    let work = format!("a push to {CLUSTERS} clusters of {ZNODES} znodes");
+    let ratio = many.push.median() / one.push.median();
+    report.add(
+        &work,
+        many.push.ms(),
+        format!("to one: {}", one.push.ms()),
+        ratio,
+        Budget::AtMost(10.0),
+    );
+    report.add(
+        "fetches for each of these pushes",
+        format!("{}", many.fetches),
+        String::new(),
+        many.fetches,
+        Budget::AtMost(1.0),
+    );
+    let megabytes = |bytes: usize| bytes as f64 / 1e6;
+    report.add(
+        "MB of peak memory for each extra cluster",
+        format!("{:.0} MB", megabytes(many.peak_bytes)),
+        format!("one: {:.0} MB", megabytes(one.peak_bytes)),
+        megabytes(many.peak_bytes.saturating_sub(one.peak_bytes)) / (CLUSTERS - 1) as f64,
+        Budget::AtMost(3.0),
+    );
+}
+
+fn run(clusters: usize, pushes: usize, zookeeper: &ZooKeeper) -> Run {
+    let names: Vec<String> = (0..clusters).map(|index| format!("c{index}")).collect();
+    let fleet = Fleet::on(names.iter().map(|name| (&name[..], zookeeper.chroot())));
+    fleet.configure("");
+    let commit = |value: usize| {
+        let nodes: String = (1..ZNODES)
+            .map(|node| format!("  /service-{node}\n    port = {node}\n    owner = 'team'\n"))
+            .collect();
+        fleet
+            .repository
+            .commit(&[("app.zk", &format!("/app\n  value = {value}\n{nodes}"))])
+    };
+    // One request at a time, and each cluster only until it has the commit, so that looking takes little processor time.
+    let reach = |commit: &str| {
+        for name in &names {
+            let began = Instant::now();
+            while fleet.version(name) != commit {
+                assert!(began.elapsed() < Duration::from_secs(120), "{name} is not synced");
+                sleep(Duration::from_millis(20));
+            }
+        }
+    };
+    let first = commit(0);
+    let (daemon, address) = fleet.serve(&["--poll", "1h", "--quiet"]);
+    reach(&first);
+    let send =
+        |head: &str, body| http::exchange(&address, &format!("{head}\r\nHost: localhost"), body).unwrap();
+    wait("all clusters", || {
+        send("GET /api/v1/fleet HTTP/1.1", "").contains("Up to date")
+    });
+    let push = |value| {
+        let commit = commit(value);
+        // Each push causes several works, and none is to wait for the allowance.
+        sleep(2 * PACE);
+        let sent = jiff::Timestamp::now().as_millisecond();
+        send(
+            &format!("POST /hooks/git HTTP/1.1\r\nX-Gitlab-Token: {SECRET}"),
+            "{}",
+        );
+        sleep(Duration::from_secs(1));
+        reach(&commit);
+        // The server runs on this machine, and its clock says when each version was set.
+        let set = fleet
+            .clusters
+            .values()
+            .map(|(_, session)| session.try_get("/hosts").unwrap().1.mtime);
+        (set.max().unwrap() - sent) as f64 / 1e3
+    };
+    let times: Vec<f64> = (1..=WARM_UP + pushes).map(push).collect();
+    let metrics = send("GET /metrics HTTP/1.1", "");
+    let fetches = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("treekeeper_git_fetch_total{outcome=\"succeeded\"} "));
+    let status = fs::read_to_string(format!("/proc/{}/status", daemon.id())).unwrap();
+    Run {
+        // The first fetch is that of the start.
+        fetches: (fetches.unwrap().parse::<f64>().unwrap() - 1.0) / times.len() as f64,
+        push: Samples::new(times[WARM_UP..].to_vec()),
+        peak_bytes: process::status_bytes(&status, "VmHWM:").unwrap(),
+    }
+}

@@ -1,0 +1,167 @@
+//! `[clusters.NAME]`: the configuration of one cluster is its section on top of everything else.
+
+use toml::{Table, Value};
+use treekeeper_core::access::is_fleet_name;
+use treekeeper_core::model::{listed, printable, quoted};
+
+use super::catalogue::sections;
+use super::keys::Config;
+use super::layer::Layer;
+use super::overrides::Overrides;
+use super::{environment, fault, files};
+use crate::app::problem::Problem;
+
+/// One process has a thread and a session for each cluster.
+const CLUSTERS_MAX: usize = 500;
+
+/// The keys of `[serve]` that can differ between clusters.
+const OF_A_CLUSTER: [&str; 6] = ["poll", "rescan", "stale_max", "session_timeout", "sync", "drift"];
+
+/// The files and the environment, read once for all clusters.
+pub struct Sources {
+    pub(super) layers: Vec<Layer>,
+    /// The configuration without any cluster's section.
+    pub shared: Config,
+}
+
+impl Sources {
+    /// Reads the files and the environment.
+    ///
+    /// # Errors
+    /// A file or variable that cannot be used; an invalid cluster name.
+    pub fn read(overrides: &Overrides) -> Result<Sources, Problem> {
+        let layers = files::layers(overrides)?;
+        let shared = files::joined(&layers)?;
+        if shared.clusters.len() > CLUSTERS_MAX {
+            let message = format!("the configuration has more than {CLUSTERS_MAX} clusters");
+            return Err(Problem::configuration(message).with_hint("divide them among several daemons"));
+        }
+        if let Some(name) = shared.clusters.keys().find(|name| !is_fleet_name(name)) {
+            return Err(Problem::configuration(format!(
+                "{} is not a cluster name: use at most 64 letters, digits, `-` and `_`",
+                quoted(name)
+            )));
+        }
+        Ok(Sources { layers, shared })
+    }
+
+    /// Returns the name of the section that a command works on; `None` without `[clusters]`.
+    ///
+    /// # Errors
+    /// An unknown name, or none although there are several clusters.
+    pub fn selected(&self, asked: Option<&str>) -> Result<Option<&str>, Problem> {
+        let names: Vec<&str> = self.shared.clusters.keys().map(String::as_str).collect();
+        let message = match (asked, &names[..]) {
+            (None, [] | [_]) => return Ok(names.first().copied()),
+            (Some(asked), []) if self.shared.cluster.as_deref() == Some(asked) => return Ok(None),
+            (Some(asked), _) => match names.iter().find(|name| **name == asked) {
+                Some(name) => return Ok(Some(name)),
+                None => format!("the configuration has no cluster {}", quoted(asked)),
+            },
+            (None, _) => format!(
+                "the configuration has {} clusters, and this command works on one",
+                names.len()
+            ),
+        };
+        Err(Problem::usage(message).with_hint(match names.is_empty() {
+            true => "omit --cluster, or add a section [clusters.NAME]".to_owned(),
+            false => format!("pass --cluster with one of {}", listed(&names, 10)),
+        }))
+    }
+
+    /// Returns the configuration of a cluster on top of `defaults`, and the name of its stage.
+    ///
+    /// # Errors
+    /// A key that a cluster cannot have, or a value that its key does not take.
+    pub fn of_cluster(&self, name: &str, defaults: &Overrides) -> Result<(Config, Option<String>), Problem> {
+        let mut layers = self.layers_of(name)?;
+        let mut flags = Table::new();
+        for (key, value) in defaults.keys() {
+            environment::insert(&mut flags, key, value.into());
+        }
+        let place = layers.len() - 1;
+        layers.insert(
+            place,
+            Layer {
+                table: flags,
+                source: layers[place].source.clone(),
+            },
+        );
+        let stage = match self.shared.clusters[name].get("stage") {
+            Some(Value::String(stage)) => Some(stage.clone()),
+            Some(_) => return Err(wrong(name, "stage must be the quoted name of a [[stage]]")),
+            None => None,
+        };
+        Ok((files::joined(&layers)?, stage))
+    }
+
+    /// Returns the layers of a cluster, of which the last is its section.
+    pub(super) fn layers_of(&self, name: &str) -> Result<Vec<Layer>, Problem> {
+        let mut table = self.shared.clusters[name].clone();
+        table.remove("stage");
+        check(&table, "").map_err(|why| wrong(name, &why))?;
+        let owner = self
+            .layers
+            .iter()
+            .rfind(|layer| layer.table.contains_key("clusters"));
+        let source = owner
+            .unwrap_or_else(|| unreachable!("a cluster comes from a layer"))
+            .source
+            .clone();
+        let has_probe = table
+            .get("health")
+            .is_some_and(|health| health.get("run").or(health.get("url")).is_some());
+        let defaults = self.layers.iter().map(|layer| {
+            let is_shared = |(key, _): &(&String, &Value)| *key != "clusters";
+            let mut table: Table = layer
+                .table
+                .iter()
+                .filter(is_shared)
+                .map(|(key, it)| (key.clone(), it.clone()))
+                .collect();
+            // A cluster's `url` replaces a default `run`, and the other way around.
+            if let Some(Value::Table(health)) = table.get_mut("health").filter(|_| has_probe) {
+                health.retain(|key, _| key != "run" && key != "url");
+            }
+            Layer {
+                table,
+                source: layer.source.clone(),
+            }
+        });
+        Ok(defaults.chain([Layer { table, source }]).collect())
+    }
+}
+
+fn wrong(cluster: &str, why: &str) -> Problem {
+    Problem::configuration(format!("[clusters.{cluster}]: {}", printable(why)))
+}
+
+/// Checks each key on its own, so that the message can name it; `section` is empty or ends with a dot.
+fn check(table: &Table, section: &str) -> Result<(), String> {
+    for (name, value) in table {
+        let key = format!("{section}{name}");
+        let is_shared = matches!(&key[..], "cluster" | "clusters" | "webhook")
+            || (section == "serve." && !OF_A_CLUSTER.contains(&&name[..]));
+        if is_shared {
+            return Err(format!("{key} cannot be set for one cluster"));
+        }
+        if let Some(below) = value
+            .as_table()
+            .filter(|_| sections().iter().any(|it| it.name == key))
+        {
+            check(below, &format!("{key}."))?;
+            continue;
+        }
+        let mut alone = Table::new();
+        environment::insert(&mut alone, &key, value.clone());
+        if let Err(error) = Value::Table(alone).try_into::<Config>() {
+            let is_unknown = error.message().starts_with("unknown field");
+            return Err(if is_unknown {
+                fault::sentence(error.message(), &key)
+            } else {
+                fault::private_sentence(error.message(), &key)
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,147 @@
+//! The health check of `[health]`: a program or a URL.
+
+use std::time::Duration;
+
+use hyper::Method;
+use treekeeper_core::model::Revision;
+use treekeeper_core::model::secret::{MASK, without_secrets};
+use treekeeper_core::promotion::{Stage, WatchRules};
+
+use super::config::Config;
+use super::duration::duration;
+use super::problem::Problem;
+use crate::http::{Address, Authorities, Call, Client};
+use crate::program::{self, ProgramError};
+
+/// Each check is followed by a write to ZooKeeper.
+const EVERY_MIN: Duration = Duration::from_millis(100);
+
+/// A busy machine can need a second just to start a program.
+const DEFAULT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// The health check of one cluster, and the rules of its watch.
+#[derive(Clone)]
+pub struct HealthCheck {
+    pub rules: WatchRules,
+    probe: Option<Probe>,
+    cluster: String,
+    zookeeper: String,
+    secret_names: Vec<String>,
+}
+
+#[derive(Clone)]
+enum Probe {
+    Program(Vec<String>),
+    Url(Address),
+}
+
+impl HealthCheck {
+    /// Returns the check that a configuration describes.
+    ///
+    /// # Errors
+    /// A value that cannot be used.
+    pub(super) fn of(
+        config: &Config,
+        stage: Option<&Stage>,
+        cluster: String,
+    ) -> Result<HealthCheck, Problem> {
+        let keys = config.health.clone().unwrap_or_default();
+        let wrong = |why: &str| Problem::configuration(format!("[health]: {why}"));
+        let probe = match (keys.run, &keys.url) {
+            (Some(_), Some(_)) => return Err(wrong("set either `run` or `url`, not both")),
+            (Some(run), _) if run.is_empty() => return Err(wrong("`run` must name a program")),
+            (Some(run), _) => Some(Probe::Program(run)),
+            (_, Some(url)) => Some(Probe::Url(
+                Address::parse(url).map_err(|why| wrong(&format!("url: {why}")))?,
+            )),
+            (None, None) => None,
+        };
+        let (every, period) = (
+            duration("health.every", &keys.every)?,
+            duration("health.period", &keys.period)?,
+        );
+        let timeout = keys
+            .timeout
+            .map(|text| duration("health.timeout", &text))
+            .transpose()?;
+        if every.min(timeout.unwrap_or(every)) < EVERY_MIN || keys.failures == 0 {
+            return Err(wrong(
+                "`every` and `timeout` must be at least 100ms, and `failures` at least 1",
+            ));
+        }
+        Ok(HealthCheck {
+            rules: WatchRules {
+                every,
+                timeout: timeout.unwrap_or(every.max(DEFAULT_TIMEOUT_MIN)),
+                period: if probe.is_some() { period } else { Duration::ZERO },
+                soak: stage.map(|stage| stage.soak).unwrap_or_default(),
+                failures: keys.failures,
+                on_failure: keys.on_failure,
+            },
+            probe,
+            cluster,
+            zookeeper: config.zookeeper.clone(),
+            secret_names: config.secrets.names.clone(),
+        })
+    }
+
+    /// Runs the check once.
+    ///
+    /// # Errors
+    /// Why the cluster is not healthy, with secrets masked.
+    pub async fn run(&self, commit: &Revision) -> Result<(), String> {
+        let result = match &self.probe {
+            None => Ok(()),
+            Some(Probe::Program(words)) => self.run_program(words, commit).await,
+            Some(Probe::Url(address)) => self.request(address).await,
+        };
+        result.map_err(|why| {
+            format!(
+                "the health check {}",
+                without_secrets(&why, &self.secret_names, |_| MASK.to_owned())
+            )
+        })
+    }
+
+    async fn run_program(&self, words: &[String], commit: &Revision) -> Result<(), String> {
+        let variables = [
+            ("TREEKEEPER_CLUSTER", &self.cluster[..]),
+            ("TREEKEEPER_ZOOKEEPER", &self.zookeeper),
+            ("TREEKEEPER_VERSION", commit.as_str()),
+        ];
+        program::check(words, &variables, self.rules.timeout)
+            .await
+            .map_err(|error| match &error {
+                ProgramError::Failed {
+                    status, last_line, ..
+                } => {
+                    let how = status
+                        .code()
+                        .map_or_else(|| error.to_string(), |code| format!("exited with {code}"));
+                    if last_line.is_empty() {
+                        how
+                    } else {
+                        format!("{how} ({last_line})")
+                    }
+                }
+                _ => error.to_string(),
+            })
+    }
+
+    async fn request(&self, address: &Address) -> Result<(), String> {
+        let call = Call {
+            method: Method::GET,
+            address: address.clone(),
+            headers: Default::default(),
+            body: Default::default(),
+        };
+        match Client::new(Authorities::System, self.rules.timeout)
+            .send(call)
+            .await
+        {
+            Ok(reply) if reply.status().is_success() => Ok(()),
+            Ok(reply) => Err(format!("responded with {}", reply.status())),
+            Err(error) => Err(format!("got no response ({error})")),
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! `approve`: lets a stage deploy one commit.
+
+use clap::Args;
+use treekeeper_core::promotion::Grant;
+use treekeeper_core::report::exit::Exit;
+
+use crate::app::Problem;
+use crate::cli::action::Reason;
+use crate::cli::global::Global;
+use crate::cli::grant::GrantArgs;
+
+const EXAMPLES: &str = "Examples:
+  treekeeper approve prod 2815226f0bab --dry-run    review the plans
+  treekeeper approve prod 2815226f0bab              approve that commit";
+
+/// Approve one commit for a stage
+///
+/// It shows the plans, and stores the approval in every cluster of the stage. The commit must have passed the stage
+/// before, and be newer than the deployed one. With --server, it requires the operator role.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct ApproveArgs {
+    #[command(flatten)]
+    target: GrantArgs,
+
+    #[command(flatten)]
+    why: Reason,
+}
+
+/// Approves the commit.
+pub fn run(global: &Global, options: &ApproveArgs) -> Result<Exit, Problem> {
+    options
+        .target
+        .run(global, Grant::Approve, options.why.reason.as_deref())
+}

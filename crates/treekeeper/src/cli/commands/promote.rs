@@ -1,0 +1,31 @@
+//! `promote`: sends a commit to a stage past its gates.
+
+use clap::Args;
+use treekeeper_core::promotion::Grant;
+use treekeeper_core::report::exit::Exit;
+
+use crate::app::Problem;
+use crate::cli::global::Global;
+use crate::cli::grant::GrantArgs;
+
+/// Send a commit to a stage without waiting
+///
+/// The stage deploys the commit regardless of earlier stages, earlier failures, approval, windows and freezes. Health
+/// checks and max_parallel still apply. With --server, it requires the admin role.
+#[derive(Debug, Args)]
+pub struct PromoteArgs {
+    #[command(flatten)]
+    target: GrantArgs,
+
+    /// Reason to record in the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+}
+
+/// Promotes the commit.
+pub fn run(global: &Global, options: &PromoteArgs) -> Result<Exit, Problem> {
+    if options.reason.trim().is_empty() {
+        return Err(Problem::usage("a promotion requires a reason"));
+    }
+    options.target.run(global, Grant::Promote, Some(&options.reason))
+}

@@ -1,0 +1,70 @@
+//! The three clusters of the demo's last chapter, each below a znode of the demo's own cluster.
+
+use std::fs;
+use std::path::PathBuf;
+
+use treekeeper_core::exchange::{Client, Kind, Mode};
+
+use super::stage::{Stage, write};
+use crate::app::session::on_session;
+use crate::app::{Problem, config};
+use crate::cli::runtime::block_on_to_the_end;
+
+const CLUSTERS: [(&str, &str); 3] = [("dev-1", "dev"), ("prod-1", "prod"), ("prod-2", "prod")];
+
+const STAGES: &str = "
+[[stage]]
+name = 'dev'
+soak = '1s'
+
+[[stage]]
+name = 'prod'
+approve = true
+max_parallel = 1
+";
+
+/// The configuration with three clusters; the one with a single cluster is restored when this is dropped.
+pub struct Fleet {
+    file: PathBuf,
+    single: String,
+}
+
+impl Fleet {
+    /// Creates and syncs the clusters, and adds them to the configuration.
+    ///
+    /// # Errors
+    /// A server that is gone, a file that cannot be written.
+    pub fn set_up(stage: &Stage) -> Result<Fleet, Problem> {
+        let file = stage.configuration();
+        let single = config::read_text(&file)?;
+        let mut text = single.clone() + STAGES;
+        for (name, of) in CLUSTERS {
+            block_on_to_the_end(on_session(&stage.inner, async |session| {
+                Ok(session
+                    .create(&format!("/{name}"), b"", Kind::Own(Mode::Persistent))
+                    .await?)
+            }))?;
+            let connect = format!("{}/{name}", stage.inner.connect);
+            stage.run(
+                &format!(
+                    "treekeeper sync --zookeeper {}",
+                    treekeeper_core::model::shell_word(&connect)
+                ),
+                "never",
+            )?;
+            text += &format!(
+                "[clusters.{name}]\nstage = '{of}'\nzookeeper = {}\n",
+                toml::Value::from(connect)
+            );
+        }
+        write(&file, &text)?;
+        Ok(Fleet { file, single })
+    }
+}
+
+impl Drop for Fleet {
+    fn drop(&mut self) {
+        // The next command reports a directory that cannot be written to.
+        let _ = fs::write(&self.file, &self.single);
+    }
+}

@@ -1,0 +1,309 @@
+//! A cluster's part in its fleet: which commit it looks at, and what it tells the other clusters.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::code::Code;
+use treekeeper_core::model::{Intent, Revision};
+use treekeeper_core::operation::{Failure, Mode, Timestamp};
+use treekeeper_core::promotion::{Aim, Trouble, Wait};
+use treekeeper_core::reconciler::{Event, Syncing};
+
+use super::promoter::Promoter;
+use super::source::{Fetched, Source};
+use super::{Daemon, Notice};
+use crate::app::request::SyncRequest;
+use crate::app::{Problem, admission};
+use crate::zk::Session;
+
+/// How long an action waits for a fetch; the daemon shows no sign of life meanwhile.
+const FETCH_MAX: Duration = Duration::from_secs(40);
+
+/// Reasons against a sync that the fleet's view shows in another way, or that pass by themselves.
+const NOT_BLOCKING: [Code; 6] = [
+    Code::PROMOTION,
+    Code::FAILED_COMMIT,
+    Code::STOPPED,
+    Code::PINNED,
+    Code::NOT_CONVERGED,
+    Code::LOCK_HELD,
+];
+
+/// The place of a cluster in a fleet.
+#[derive(Clone)]
+pub struct Membership {
+    pub name: String,
+    pub promoter: Arc<Promoter>,
+    /// `None` for a configuration without `[clusters]`, whose syncs fetch by themselves.
+    pub source: Option<Arc<Source>>,
+    pub is_staged: bool,
+}
+
+/// A cluster's view of its source and its stage.
+pub(super) struct Following {
+    membership: Membership,
+    source: Arc<Source>,
+    fetched: watch::Receiver<Fetched>,
+    aims: watch::Receiver<Option<BTreeMap<String, Aim>>>,
+    /// The aim that caused the last look.
+    aim: Option<Aim>,
+    /// Whether a look was skipped, and is due after the next news.
+    is_deferred: bool,
+    /// A deployed commit that the branch lacked, and the number of the fetch that was requested for it.
+    sought: Option<(Revision, u64)>,
+}
+
+impl Following {
+    pub(super) fn of(membership: Option<&Membership>) -> Option<Following> {
+        let membership = membership?.clone();
+        let source = membership.source.clone()?;
+        let mut fetched = source.subscribe();
+        fetched.mark_changed();
+        Some(Following {
+            fetched,
+            aims: membership.promoter.aims(),
+            membership,
+            source,
+            aim: None,
+            is_deferred: false,
+            sought: None,
+        })
+    }
+
+    /// Waits for a fetch or a decision.
+    pub(super) async fn news(following: Option<&mut Following>) {
+        let Some(Following { fetched, aims, .. }) = following else {
+            return std::future::pending().await;
+        };
+        tokio::select! {
+            _ = fetched.changed() => fetched.mark_changed(),
+            _ = aims.changed() => aims.mark_changed(),
+        }
+    }
+
+    /// Returns whether the branch is recent enough to know the cluster's commit, which another process may have fetched.
+    fn knows(&mut self, current: Option<&Revision>) -> bool {
+        let fetched = self.fetched.borrow();
+        let unknown = current.filter(|current| fetched.branch.age(current).is_none());
+        match (unknown, &self.sought) {
+            _ if fetched.branch.tip().is_none() => false,
+            (None, _) => true,
+            (Some(unknown), Some((sought, number))) if unknown == sought => fetched.answered >= *number,
+            (Some(unknown), _) => {
+                self.sought = Some((unknown.clone(), self.source.request()));
+                false
+            }
+        }
+    }
+
+    /// Returns the commit that the cluster looks at by itself.
+    fn automatic_aim(&self) -> Option<Aim> {
+        let Membership {
+            name,
+            promoter,
+            is_staged,
+            ..
+        } = &self.membership;
+        if !is_staged {
+            return self
+                .fetched
+                .borrow()
+                .branch
+                .tip()
+                .cloned()
+                .map(|commit| Aim { commit, wait: None });
+        }
+        let (facts, now) = (
+            Some(promoter.facts()).filter(|_| !promoter.is_starting())?,
+            Timestamp::now(),
+        );
+        let member = facts.member(name)?;
+        let aim = facts.decide(member.stage?, now).aims.remove(name);
+        aim.or_else(|| facts.aim_of_sync(member, member.current(), now))
+    }
+}
+
+impl Daemon {
+    /// Takes the news of the source and of the stage, and asks for a look if they concern this cluster.
+    pub(super) async fn follow_news(&mut self) {
+        let newest = self.known.newest.as_ref().map(|newest| &newest.commit[..]);
+        let is_at_newest = newest.is_some() && newest == self.current().map(Revision::as_str);
+        let Some(following) = &mut self.following else {
+            return;
+        };
+        let is_fetched = following.fetched.has_changed().unwrap_or(false);
+        if !is_fetched && !following.aims.has_changed().unwrap_or(false) {
+            return;
+        }
+        let fetched = following.fetched.borrow_and_update().clone();
+        let in_stage = following
+            .aims
+            .borrow_and_update()
+            .as_ref()
+            .and_then(|aims| aims.get(&following.membership.name).cloned());
+        let aim = if following.membership.is_staged {
+            in_stage
+        } else {
+            following.automatic_aim()
+        };
+        let unapproved = aim
+            .clone()
+            .filter(|aim| matches!(aim.wait, Some(Wait::Approval { .. })));
+        self.known.unapproved = unapproved.map(|aim| aim.commit);
+        // An aim that has just been reached needs no further look.
+        let is_reached = aim.is_none() && is_at_newest;
+        let is_other = std::mem::replace(&mut following.aim, aim) != following.aim && !is_reached;
+        let withheld = following
+            .aim
+            .clone()
+            .filter(|_| is_other)
+            .and_then(|aim| Some((aim.commit, aim.wait?)));
+        if std::mem::take(&mut following.is_deferred) || is_other {
+            self.hear(Event::LookBy(self.now()));
+        }
+        if let Some((commit, wait)) = withheld {
+            self.announce(Notice::Withheld(commit, wait)).await;
+        }
+        if is_fetched {
+            if fetched.failure.is_none() && fetched.branch.tip().is_some() {
+                self.hear(Event::GitAnswered);
+            }
+            self.known.git_failure = fetched.failure.map(|(since, failure)| (since, failure.message));
+            self.known.behind = self.behind_source();
+            self.publish();
+        }
+    }
+
+    /// Asks for a fetch, for a webhook that this or another replica has received.
+    pub(super) fn fetch_soon(&mut self) {
+        match &self.following {
+            Some(following) => drop(following.source.request()),
+            None => self.hear(Event::Hook),
+        }
+    }
+
+    /// Returns how many commits the cluster is behind its source.
+    pub(super) fn behind_source(&self) -> Option<usize> {
+        self.following
+            .as_ref()?
+            .fetched
+            .borrow()
+            .branch
+            .age(self.current()?)
+    }
+
+    /// Returns the request and the mode of an automatic look; `None` if it has to wait for the source or the stage.
+    pub(super) async fn automatic_request(
+        &mut self,
+        mode: Mode,
+        session: &Session,
+    ) -> Result<Option<(SyncRequest, Mode)>, Problem> {
+        let (mut request, mut mode) = (SyncRequest::default(), mode);
+        if self.health.is_some() {
+            let ledger = admission::ledger_before(session, &request, mode).await?;
+            if !self.is_staged() {
+                admission::without_failed(&mut request, &ledger);
+            }
+        }
+        let current = self.current().cloned();
+        if let Some(following) = &mut self.following {
+            let aim = following
+                .knows(current.as_ref())
+                .then(|| following.automatic_aim())
+                .flatten();
+            following.is_deferred = aim.is_none();
+            let Some(aim) = aim else {
+                return Ok(None);
+            };
+            mode = if aim.wait.is_some() { Mode::Plan } else { mode };
+            admission::aim_at(&mut request, aim);
+        }
+        Ok(Some((request, mode)))
+    }
+
+    /// Adds the gates of verdicts and stages to a person's request.
+    pub(super) async fn admit(
+        &mut self,
+        request: &mut SyncRequest,
+        session: &Session,
+        cancel: &CancellationToken,
+    ) -> Result<(), Problem> {
+        if self.health.is_some() {
+            let ledger = admission::ledger_before(session, request, Mode::Apply).await?;
+            match self.is_staged() {
+                true => admission::only_back(request, &ledger),
+                false => admission::without_failed(request, &ledger),
+            }
+        }
+        let Some(following) = self
+            .following
+            .as_ref()
+            .filter(|it| it.membership.is_staged && request.intent != Intent::Rollback)
+        else {
+            return Ok(());
+        };
+        let Membership { name, promoter, .. } = following.membership.clone();
+        let fetched = cancel
+            .run_until_cancelled(following.source.refresh(FETCH_MAX))
+            .await;
+        match fetched.ok_or_else(Failure::interrupted)? {
+            None => return Err(Problem::error("git did not respond in time")),
+            Some(Fetched {
+                failure: Some((_, failure)),
+                ..
+            }) => return Err(failure.into()),
+            Some(_) => {}
+        }
+        let asked = match &request.revision {
+            Some(revision) => Some(self.resolve(Some(revision), cancel).await?),
+            None => None,
+        };
+        admission::in_stage(request, &promoter.facts(), &name, asked.as_ref())
+    }
+
+    /// Tells the other clusters how this one is.
+    pub(super) fn report_standing(&self) {
+        let (Some(membership), known) = (&self.membership, &self.known) else {
+            return;
+        };
+        let Some(mut standing) = known.away.clone().map(Err).or_else(|| self.standing.clone()) else {
+            return;
+        };
+        if let Ok(standing) = &mut standing {
+            let current = standing.ledger.current.as_ref().map(Revision::as_str);
+            let is_behind = known
+                .newest
+                .as_ref()
+                .is_some_and(|newest| Some(&newest.commit[..]) != current);
+            let is_blocking = |code: &Code| !NOT_BLOCKING.contains(code);
+            let obstacle = known
+                .obstacle()
+                .filter(|look| is_behind && look.codes.iter().any(is_blocking));
+            // The reason of the stage comes first, if there is one.
+            let reason = obstacle.and_then(|look| {
+                look.reasons
+                    .get(usize::from(look.codes.contains(&Code::PROMOTION)))
+            });
+            standing.hinder(reason.map(|reason| (Trouble::Blocked, reason.clone())));
+            let is_paused = known
+                .pauses
+                .iter()
+                .any(|it| matches!(it.hold, super::Hold::Sync { .. }));
+            standing.hinder(is_paused.then(|| (Trouble::Paused, "automatic syncs are paused".to_owned())));
+            let is_manual = is_behind && self.settings.borrow().schedule.syncing == Syncing::Manual;
+            standing.hinder(is_manual.then(|| (Trouble::Paused, "syncs are manual".to_owned())));
+        }
+        membership.promoter.report(&membership.name, standing);
+    }
+
+    pub(super) fn is_staged(&self) -> bool {
+        self.membership.as_ref().is_some_and(|it| it.is_staged)
+    }
+
+    fn current(&self) -> Option<&Revision> {
+        self.standing.as_ref()?.as_ref().ok()?.ledger.current.as_ref()
+    }
+}

@@ -1,0 +1,111 @@
+//! The thread of one cluster: its controller, its notifier and its log.
+//!
+//! Comparing a large tree keeps a thread busy, and must not delay another cluster.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use tokio::sync::{oneshot, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::Log;
+use crate::app::{Problem, settings};
+use crate::controller::{Cluster, Daemon, Handle, Reader, Settings};
+use crate::engine::CacheClient;
+use crate::notifier::{Audience, notify};
+
+/// As much as the main thread has.
+const STACK_BYTES: usize = 8 * 1024 * 1024;
+
+thread_local! {
+    static NAME: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Returns the name of the cluster that this thread runs, if the configuration has `[clusters]`.
+pub fn cluster_of_thread() -> Option<String> {
+    NAME.with_borrow(Clone::clone)
+}
+
+/// A running cluster.
+pub(super) struct Running {
+    handle: Handle,
+    cache: CacheClient,
+    pub(super) audience: watch::Sender<Audience>,
+    pub(super) cancel: CancellationToken,
+    /// Closed when the thread ends.
+    pub(super) ended: oneshot::Receiver<()>,
+}
+
+impl Running {
+    /// Starts a cluster, which ends when `cancel` or its own token is cancelled.
+    pub(super) fn start(
+        name: Option<String>,
+        (settings, audience): (Settings, Audience),
+        log: &dyn Log,
+        cancel: &CancellationToken,
+    ) -> Result<Running, Problem> {
+        let (cache, borrowers) = CacheClient::new();
+        let (daemon, handle, mut notices) = Daemon::new(settings);
+        let (audience, recipients) = watch::channel(audience);
+        let (own, mut print) = (cancel.child_token(), log.of_cluster(handle.settings()));
+        let (ending, ended) = oneshot::channel();
+        let running = Running {
+            handle: handle.clone(),
+            cache,
+            audience,
+            cancel: own.clone(),
+            ended,
+        };
+        let (runtime, all) = (tokio::runtime::Handle::current(), cancel.clone());
+        let run = move || {
+            NAME.set(name);
+            // A panic ends the process, so that its service manager restarts it.
+            let on_panic = all.drop_guard();
+            let printing = async {
+                while let Some(notice) = notices.recv().await {
+                    print(&notice);
+                }
+            };
+            let all = async {
+                tokio::join!(
+                    daemon.lending(borrowers).run(&own),
+                    notify(&handle, recipients, &own),
+                    printing
+                );
+            };
+            runtime.block_on(Box::pin(all));
+            on_panic.disarm();
+            let _ = ending.send(());
+        };
+        let spawned = std::thread::Builder::new()
+            .name("cluster".to_owned())
+            .stack_size(STACK_BYTES)
+            .spawn(run);
+        spawned.map_err(|error| Problem::error(format!("cannot start a thread: {error}")))?;
+        Ok(running)
+    }
+
+    /// Replaces its settings.
+    pub(super) fn configure(&self, (settings, audience): (Settings, Audience)) {
+        self.handle.configure(settings);
+        self.audience.send_replace(audience);
+    }
+
+    /// Returns it as the server sees it, with a new reader.
+    pub(super) fn served(&self, settings: &settings::Settings) -> Arc<Cluster> {
+        let Settings {
+            syncer, repository, ..
+        } = self.handle.settings().borrow().clone();
+        Arc::new(Cluster {
+            name: settings.cluster_name(),
+            stage: settings.stage().map(|stage| stage.name.clone()),
+            handle: self.handle.clone(),
+            reader: Arc::new(Reader::new(
+                syncer,
+                repository,
+                settings.rules(),
+                self.cache.clone(),
+            )),
+        })
+    }
+}

@@ -1,0 +1,98 @@
+//! The running clusters and their sources, which follow the configuration.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::Log;
+use super::cluster::Running;
+use super::configured::Configured;
+use crate::app::Problem;
+use crate::controller::{Fleet, GitMeasures};
+
+/// Everything that runs for the clusters of a daemon.
+pub(super) struct Clusters<'a> {
+    log: &'a dyn Log,
+    cancel: CancellationToken,
+    /// By the name of their sections.
+    running: BTreeMap<Option<String>, Running>,
+    git: GitMeasures,
+    /// Ends the sources and readers of the current configuration.
+    replaced: CancellationToken,
+    /// Sources and removed clusters; each returns whether it ended without a panic.
+    tasks: JoinSet<bool>,
+}
+
+impl<'a> Clusters<'a> {
+    pub(super) fn new(log: &'a dyn Log, cancel: &CancellationToken) -> Clusters<'a> {
+        Clusters {
+            log,
+            cancel: cancel.clone(),
+            running: BTreeMap::new(),
+            git: GitMeasures::default(),
+            replaced: cancel.child_token(),
+            tasks: JoinSet::new(),
+        }
+    }
+
+    /// Starts, reconfigures and ends clusters to match a configuration. A removed cluster's znodes stay as they are.
+    pub(super) fn follow(&mut self, configured: &mut Configured) -> Result<Arc<Fleet>, Problem> {
+        let settings = &configured.configuration.fleet;
+        configured
+            .promoter
+            .configure(Arc::clone(&settings.stages), settings.members());
+        let (mut names, mut clusters) = (Vec::new(), Vec::new());
+        for (cluster, parts) in settings.clusters.iter().zip(configured.clusters.drain(..)) {
+            let name = settings.has_sections.then(|| cluster.cluster_name());
+            match self.running.get(&name) {
+                Some(running) => running.configure(parts),
+                None => drop(self.running.insert(
+                    name.clone(),
+                    Running::start(name.clone(), parts, self.log, &self.cancel)?,
+                )),
+            }
+            clusters.push(self.running[&name].served(cluster));
+            names.push(name);
+        }
+        for (_, removed) in self.running.extract_if(.., |name, _| !names.contains(name)) {
+            removed.cancel.cancel();
+            self.tasks.spawn(async move { removed.ended.await.is_ok() });
+        }
+        let fleet = Arc::new(Fleet {
+            clusters,
+            sources: configured.sources.clone(),
+            promoter: Arc::clone(&configured.promoter),
+            git: self.git.clone(),
+        });
+        std::mem::replace(&mut self.replaced, self.cancel.child_token()).cancel();
+        while self.tasks.try_join_next().is_some() {}
+        let (own, replaced) = (Arc::clone(&fleet), self.replaced.clone());
+        self.tasks.spawn(async move {
+            tokio::join!(own.fetch(&replaced), replaced.cancelled());
+            join_all(own.clusters.iter().map(|cluster| cluster.reader.close())).await;
+            true
+        });
+        Ok(fleet)
+    }
+
+    /// Returns the running clusters, in the order of the configuration.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Running> {
+        self.running.values()
+    }
+
+    /// Ends everything, and returns whether nothing has panicked.
+    pub(super) async fn end(mut self) -> bool {
+        self.cancel.cancel();
+        let mut is_clean = true;
+        for running in self.running.into_values() {
+            is_clean &= running.ended.await.is_ok();
+        }
+        while let Some(ended) = self.tasks.join_next().await {
+            is_clean &= ended.unwrap_or(false);
+        }
+        is_clean
+    }
+}

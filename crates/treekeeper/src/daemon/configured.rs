@@ -1,0 +1,175 @@
+//! The configuration of a daemon, with every file that it names read and checked.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use treekeeper_core::access::Tokens;
+use treekeeper_core::model::OnDrift;
+
+use crate::app::actor::actor;
+use crate::app::fleet_settings::FleetSettings;
+use crate::app::repository::Repository;
+use crate::app::serve::ServeSettings;
+use crate::app::{Problem, settings};
+use crate::controller::{Membership, Promoter, Settings, Source};
+use crate::notifier::Audience;
+use crate::server::{Followed, HookSecrets, Hooks, Oidc, Tls};
+use crate::zk::SessionOptions;
+
+/// The configuration with the flags of `serve` applied.
+#[derive(Clone, Debug)]
+pub struct Configuration {
+    pub fleet: FleetSettings,
+    /// Overrides `on_drift` in every cluster.
+    pub on_drift: Option<OnDrift>,
+}
+
+/// A configuration that can be used.
+pub struct Configured {
+    pub(super) configuration: Configuration,
+    pub(super) listen: SocketAddr,
+    pub(super) serve: ServeSettings,
+    pub(super) tokens: Tokens,
+    pub(super) oidc: Option<Arc<Oidc>>,
+    pub(super) tls: Option<Tls>,
+    pub(super) hooks: Hooks,
+    pub(super) promoter: Arc<Promoter>,
+    pub(super) sources: Vec<Arc<Source>>,
+    /// In the order of the configuration's clusters.
+    pub(super) clusters: Vec<(Settings, Audience)>,
+}
+
+impl Configured {
+    /// Reads the files that a configuration names.
+    ///
+    /// # Errors
+    /// The first value or file that cannot be used.
+    pub fn read(configuration: Configuration) -> Result<Configured, Problem> {
+        Configured::read_for(configuration, Arc::default())
+    }
+
+    pub(super) fn read_for(
+        configuration: Configuration,
+        promoter: Arc<Promoter>,
+    ) -> Result<Configured, Problem> {
+        let fleet = &configuration.fleet;
+        let (serve, repositories) = (fleet.shared.serve()?, fleet.repositories()?);
+        let sources = sources(fleet, &repositories)?;
+        let cluster = |(settings, repository): (&settings::Settings, &Repository)| {
+            let membership = Membership {
+                name: settings.cluster_name(),
+                promoter: Arc::clone(&promoter),
+                source: sources.get(&repository.origin()).cloned(),
+                is_staged: settings.stage().is_some(),
+            };
+            let read = cluster(settings, repository.clone(), membership, configuration.on_drift);
+            read.map_err(|problem| fleet.of_cluster(settings, problem))
+        };
+        let clusters = fleet
+            .clusters
+            .iter()
+            .zip(&repositories)
+            .map(cluster)
+            .collect::<Result<_, _>>()?;
+        let (hooks, tokens) = (hooks(fleet)?, serve.tokens()?);
+        Ok(Configured {
+            listen: serve.address(&tokens)?,
+            oidc: fleet.shared.oidc()?.map(Oidc::new).map(Arc::new),
+            tls: certificate(&serve)?,
+            sources: sources.into_values().collect(),
+            configuration,
+            serve,
+            tokens,
+            hooks,
+            promoter,
+            clusters,
+        })
+    }
+}
+
+type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), Arc<Source>>;
+
+/// Returns a source for each branch, which polls as often as the most eager of its clusters.
+fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<Sources<'a>, Problem> {
+    let mut polls = Vec::new();
+    for (settings, repository) in fleet
+        .clusters
+        .iter()
+        .zip(repositories)
+        .filter(|_| fleet.has_sections)
+    {
+        let serve = settings
+            .serve()
+            .map_err(|problem| fleet.of_cluster(settings, problem))?;
+        polls.push((serve.schedule.poll, repository));
+    }
+    polls.sort_by_key(|(poll, _)| *poll);
+    let mut sources = Sources::new();
+    for (poll, repository) in polls {
+        sources
+            .entry(repository.origin())
+            .or_insert_with(|| Arc::new(Source::new(repository.clone(), poll)));
+    }
+    Ok(sources)
+}
+
+fn cluster(
+    settings: &settings::Settings,
+    repository: Repository,
+    membership: Membership,
+    on_drift: Option<OnDrift>,
+) -> Result<(Settings, Audience), Problem> {
+    let (schedule, connection) = (settings.serve()?.schedule, connection(settings)?);
+    let audience = Audience {
+        connection: connection.clone(),
+        cluster: settings.cluster_name(),
+        recipients: settings.recipients(&repository)?,
+    };
+    let mut syncer = settings.syncer(connection, None, actor())?;
+    syncer.policy.for_daemon(schedule.drift, on_drift);
+    let repository = match membership.source {
+        Some(_) => repository,
+        None => settings.repository()?.remembering(),
+    };
+    Ok((
+        Settings {
+            syncer,
+            repository,
+            schedule,
+            health: settings.health()?,
+            membership: Some(membership),
+        },
+        audience,
+    ))
+}
+
+/// Returns how the daemon's sessions with a cluster are opened.
+pub(super) fn connection(settings: &settings::Settings) -> Result<SessionOptions, Problem> {
+    Ok(SessionOptions {
+        session_timeout: settings.serve()?.session_timeout,
+        ..settings.connection()?
+    })
+}
+
+/// Returns the rules of webhooks, for the branches of all clusters.
+pub(super) fn hooks(fleet: &FleetSettings) -> Result<Hooks, Problem> {
+    let repositories = fleet.repositories()?;
+    let followed = repositories
+        .iter()
+        .map(|it| Followed::new(it.branch(), it.server_path()));
+    let secrets = HookSecrets::new(fleet.shared.webhook_secrets()?);
+    Ok(Hooks::new(
+        secrets,
+        followed.reduce(Followed::and).unwrap_or_default(),
+    ))
+}
+
+/// Reads the server's certificate, if it has one.
+pub(super) fn certificate(serve: &ServeSettings) -> Result<Option<Tls>, Problem> {
+    let read = |(certificate, key): (String, String)| {
+        Tls::new(&certificate, &key)
+            .map_err(|fault| Problem::configuration(format!("[serve.tls]: {fault}")).with_cause(fault))
+    };
+    serve.certificate()?.map(read).transpose()
+}

@@ -1,0 +1,68 @@
+//! Reports the state of all clusters to the service manager.
+
+use std::sync::Arc;
+
+use futures_util::future::select_all;
+use tokio::sync::watch;
+
+use crate::controller::{Fleet, Snapshot};
+use crate::server::Reception;
+use crate::service_manager;
+
+/// Reports until it is dropped. The watchdog is fed only when the cluster that was silent longest shows a sign of life.
+pub(super) async fn report(mut reception: watch::Receiver<Reception>) {
+    let (mut is_ready, mut said, mut beat) = (false, String::new(), None);
+    loop {
+        let fleet = Arc::clone(&reception.borrow_and_update().fleet);
+        let mut published: Vec<_> = fleet
+            .clusters
+            .iter()
+            .map(|cluster| cluster.handle.published())
+            .collect();
+        while !reception.has_changed().unwrap_or(false) {
+            if !is_ready
+                && published
+                    .iter()
+                    .any(|it| it.borrow().report.observed_at.is_some())
+            {
+                is_ready = true;
+                service_manager::ready();
+            }
+            let sentence = sentence(&fleet, &published);
+            if sentence != said {
+                service_manager::status(&sentence);
+                said = sentence;
+            }
+            let oldest = published.iter().map(|it| it.borrow().beat()).min();
+            if std::mem::replace(&mut beat, oldest) != oldest {
+                service_manager::alive();
+            }
+            let news = select_all(published.iter_mut().map(|it| Box::pin(changed(it))));
+            tokio::select! {
+                _ = news => {}
+                Ok(()) = reception.changed() => reception.mark_changed(),
+            }
+            if fleet.clusters.len() > 1 {
+                tokio::time::sleep(FLEET_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Among many clusters, one or another changes all the time.
+const FLEET_PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
+
+async fn changed(published: &mut watch::Receiver<Snapshot>) {
+    if published.changed().await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+fn sentence(fleet: &Fleet, published: &[watch::Receiver<Snapshot>]) -> String {
+    if let [only] = published {
+        return only.borrow().report.sentence.clone();
+    }
+    let clusters = fleet.report().stages.into_iter().flat_map(|stage| stage.clusters);
+    let troubled = clusters.filter(|cluster| cluster.state.is_troubled()).count();
+    format!("{} clusters, {troubled} in trouble.", published.len())
+}

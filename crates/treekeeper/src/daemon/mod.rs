@@ -1,0 +1,101 @@
+//! Assembles `serve`: a source for each branch, a controller and a notifier for each cluster, and one HTTP server.
+//!
+//! Floor 8. It prints nothing: its caller supplies a [`Log`].
+
+mod cluster;
+mod clusters;
+mod configured;
+mod manager;
+mod reload;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::Problem;
+use crate::app::changed_files::ChangedFiles;
+use crate::controller::{Notice, Settings};
+use crate::server::{self, Server};
+use crate::service_manager;
+use clusters::Clusters;
+use reload::Reloader;
+
+pub use cluster::cluster_of_thread;
+pub use configured::{Configuration, Configured};
+pub use reload::credential_files;
+
+/// The output of a daemon.
+pub trait Log {
+    /// Reports that the daemon listens at this URL.
+    ///
+    /// # Errors
+    /// A stream that cannot be written to.
+    fn serving(&self, url: String) -> Result<(), Problem>;
+
+    /// Returns the function that logs the notices of one cluster, on that cluster's thread.
+    fn of_cluster(&self, settings: watch::Receiver<Settings>) -> Box<dyn FnMut(&Notice) + Send>;
+
+    /// Reports a reload, and its problem if it failed.
+    fn reloaded(&self, problem: Option<&Problem>, text: &str);
+}
+
+/// Serves until `cancel` is cancelled. `files` were noted before the configuration was read, and `read` reads it again.
+///
+/// # Errors
+/// An address that is in use; a system without signals or threads; a panic in a cluster's thread.
+pub async fn run(
+    (mut configured, files): (Configured, ChangedFiles),
+    read: impl Fn() -> Result<Configuration, Problem>,
+    log: &dyn Log,
+    cancel: &CancellationToken,
+) -> Result<(), Problem> {
+    let reloads = signal(SignalKind::hangup())
+        .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
+    let listen = configured.listen;
+    let listener = TcpListener::bind(listen)
+        .await
+        .map_err(|error| cannot_listen(listen, &error))?;
+    let address = listener
+        .local_addr()
+        .map_err(|error| cannot_listen(listen, &error))?;
+    let scheme = if configured.tls.is_some() { "https" } else { "http" };
+    log.serving(format!("{scheme}://{address}"))?;
+
+    let mut clusters = Clusters::new(log, cancel);
+    let fleet = clusters.follow(&mut configured)?;
+    let promoter = Arc::clone(&fleet.promoter);
+    let (reception, received) = watch::channel(reload::reception(&configured, fleet));
+    let mut reloader = Reloader {
+        configuration: configured.configuration,
+        listen,
+        clusters,
+        hooks: configured.hooks.rules(),
+        reception,
+    };
+    let server = Server::new(configured.hooks, address, received.clone());
+    let following = async {
+        tokio::join!(
+            reloader.run((reloads, files), read, log),
+            promoter.run(),
+            manager::report(received)
+        );
+    };
+    tokio::join!(
+        server::serve(listener, server, cancel),
+        cancel.run_until_cancelled(following)
+    );
+    service_manager::stopping();
+    match reloader.clusters.end().await {
+        true => Ok(()),
+        false => Err(Problem::error("the daemon ended because of an internal error")),
+    }
+}
+
+fn cannot_listen(address: SocketAddr, error: &std::io::Error) -> Problem {
+    Problem::error(format!("cannot listen on {address}: {error}"))
+        .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
+}

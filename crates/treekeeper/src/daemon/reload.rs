@@ -1,0 +1,156 @@
+//! Follows changes of the configuration and of the files with credentials. An invalid one changes nothing.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::signal::unix::Signal;
+use tokio::sync::watch;
+use treekeeper_core::report::activity::ActivityKind;
+
+use super::Log;
+use super::clusters::Clusters;
+use super::configured::{self, Configuration, Configured};
+use crate::app::Problem;
+use crate::app::changed_files::ChangedFiles;
+use crate::app::notify::Recipient;
+use crate::app::settings::Settings;
+use crate::controller::{Fleet, Note};
+use crate::notifier::Audience;
+use crate::server::{HookRules, Oidc, Reception};
+use crate::service_manager;
+
+/// Everything that follows the configuration.
+pub(super) struct Reloader<'a> {
+    pub(super) configuration: Configuration,
+    /// As it was configured: a port of 0 stays one.
+    pub(super) listen: SocketAddr,
+    pub(super) clusters: Clusters<'a>,
+    pub(super) hooks: HookRules,
+    pub(super) reception: watch::Sender<Reception>,
+}
+
+/// Returns the files with the credentials of all clusters, as they are now.
+pub fn credential_files(configuration: &Configuration) -> ChangedFiles {
+    let fleet = &configuration.fleet;
+    let mut files: Vec<_> = fleet
+        .clusters
+        .iter()
+        .flat_map(Settings::credential_files)
+        .collect();
+    files.sort();
+    files.dedup();
+    ChangedFiles::new(files)
+}
+
+/// Returns the server's part of a configuration.
+pub(super) fn reception(configured: &Configured, fleet: Arc<Fleet>) -> Reception {
+    let serve = &configured.serve;
+    Reception {
+        title: configured.configuration.fleet.shared.cluster_name(),
+        tokens: configured.tokens.clone(),
+        oidc: configured.oidc.clone(),
+        tls: configured.tls.clone(),
+        hosts: serve.hosts.clone(),
+        base_path: serve.base_path.clone(),
+        has_open_metrics: serve.has_open_metrics,
+        fleet,
+    }
+}
+
+impl Reloader<'_> {
+    /// Calls `read` at each SIGHUP, and reads the files with credentials when they change; it never returns.
+    pub(super) async fn run(
+        &mut self,
+        (mut signals, mut files): (Signal, ChangedFiles),
+        read: impl Fn() -> Result<Configuration, Problem>,
+        log: &dyn Log,
+    ) {
+        loop {
+            let (result, done, failed) = tokio::select! {
+                Some(()) = signals.recv() => {
+                    service_manager::reloading();
+                    let result = read().and_then(|new| {
+                        let watched = credential_files(&new);
+                        self.take(new).map(|()| files = watched)
+                    });
+                    service_manager::ready();
+                    (result, "Reloaded the configuration.", "The new configuration is invalid; the previous one remains in effect.")
+                }
+                () = files.changed() => {
+                    (self.renew(), "Reloaded the changed tokens, secrets or certificates.", "A changed token, secret or certificate is invalid; its previous value \
+                         remains in effect.")
+                }
+            };
+            let text = if result.is_ok() { done } else { failed };
+            log.reloaded(result.as_ref().err(), text);
+            self.reception
+                .borrow()
+                .fleet
+                .note(&Note::new(ActivityKind::Configuration, text));
+        }
+    }
+
+    /// Replaces everything by what a configuration says, or nothing.
+    fn take(&mut self, configuration: Configuration) -> Result<(), Problem> {
+        let promoter = Arc::clone(&self.reception.borrow().fleet.promoter);
+        let mut configured = Configured::read_for(configuration, promoter)?;
+        if configured.listen != self.listen {
+            let (old, new) = (self.listen, configured.listen);
+            let text =
+                format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
+            return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
+        }
+        let fleet = self.clusters.follow(&mut configured)?;
+        self.hooks.replace(&configured.hooks);
+        configured.oidc = self.with_known_keys(configured.oidc.take());
+        self.reception.send_replace(reception(&configured, fleet));
+        self.configuration = configured.configuration;
+        Ok(())
+    }
+
+    /// Returns the running single sign-on if its settings are unchanged: it has the keys of a provider that may be down.
+    fn with_known_keys(&self, new: Option<Arc<Oidc>>) -> Option<Arc<Oidc>> {
+        let old = self.reception.borrow().oidc.clone();
+        new.map(|new| old.filter(|old| old.settings() == new.settings()).unwrap_or(new))
+    }
+
+    /// Takes new tokens, secrets and certificates, each kind on its own: a broken file must not keep a revoked token alive.
+    fn renew(&mut self) -> Result<(), Problem> {
+        let fleet = &self.configuration.fleet;
+        let (serve, reception) = (fleet.shared.serve()?, &self.reception);
+        let oidc = fleet
+            .shared
+            .oidc()
+            .map(|new| self.with_known_keys(new.map(Oidc::new).map(Arc::new)));
+        let mut renewed = vec![
+            oidc.map(|oidc| reception.send_modify(|it| it.oidc = oidc)),
+            serve
+                .tokens()
+                .map(|tokens| reception.send_modify(|it| it.tokens = tokens)),
+            configured::certificate(&serve).map(|tls| reception.send_modify(|it| it.tls = tls)),
+            configured::hooks(fleet).map(|hooks| self.hooks.replace(&hooks)),
+        ];
+        let mut must_reconnect = false;
+        for (settings, running) in fleet.clusters.iter().zip(self.clusters.all()) {
+            let connection = configured::connection(settings);
+            let compared =
+                connection.map(|new| must_reconnect |= running.audience.borrow().connection != new);
+            let both = [renew_recipients(settings, &running.audience), compared];
+            renewed.extend(both.map(|result| result.map_err(|problem| fleet.of_cluster(settings, problem))));
+        }
+        if must_reconnect {
+            renewed.push(self.take(self.configuration.clone()));
+        }
+        renewed.into_iter().collect()
+    }
+}
+
+fn renew_recipients(settings: &Settings, audience: &watch::Sender<Audience>) -> Result<(), Problem> {
+    let new = settings.recipients(&settings.repository()?)?;
+    // Replacing them ends their pauses.
+    let secrets = |all: &[Recipient]| all.iter().map(|it| it.way.secret()).collect::<Vec<_>>();
+    if secrets(&audience.borrow().recipients) != secrets(&new) {
+        audience.send_modify(|audience| audience.recipients = new);
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! A commit's way from dev to prod on the fleet's page, with each stage on its own Apache ZooKeeper.
+
+use treekeeper_testkit::launcher::ZooKeeper;
+
+use super::driver::{Browser, Setup, wait};
+use crate::support::fleet::Fleet;
+
+#[test]
+fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
+    let [dev, prod] = [(); 2].map(|()| ZooKeeper::start_with(&[], &[]));
+    let fleet = Fleet::on([
+        ("dev-1", dev.chroot()),
+        ("prod-1", prod.chroot()),
+        ("prod-2", prod.chroot()),
+    ]);
+    let good = fleet.push(1);
+    fleet.configure("");
+    fleet
+        .clusters
+        .keys()
+        .for_each(|name| drop(fleet.run(&format!("sync --cluster {name}")).expect(0)));
+    let stages = "[[stage]]\nname = 'dev'\nsoak = '8s'\n[[stage]]\nname = 'prod'\napprove = true\n";
+    fleet.configure(&(fleet.health("400ms", "rollback") + stages));
+    let token = fleet.token("ada --role operator");
+    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+
+    let browser = Browser::start(Setup::default());
+    browser.open(&format!("http://{address}/"));
+    browser.fill("#token", &token);
+    browser.press("Sign in");
+    let see = |text: &str| wait(text, || browser.text().contains(text));
+    see(&format!("Up to date at {good:.12}"));
+    browser.complaints();
+    assert_eq!(browser.texts(".stage h2"), ["dev", "prod"]);
+
+    let bad = fleet.push(0);
+    see(&format!("{bad:.12} failed and was rolled back to {good:.12}"));
+    see(&format!("Waiting for a new commit: {bad:.12} failed in dev-1"));
+    assert_eq!(fleet.json("dev-1", "/app")["workers"], 1);
+
+    let fix = fleet.push(2);
+    see(&format!("Waiting for dev-1: {fix:.12} is healthy"));
+    see(&format!("Waiting for an approval of {fix:.12}"));
+    assert_eq!([fleet.version("prod-1"), fleet.version("prod-2")], [&good[..]; 2]);
+    browser.click(".stage .button");
+    see("prod-1, prod-2");
+    see("workers");
+    browser.press("Approve");
+    wait("prod", || {
+        browser.texts(".stage > p:first-of-type") == vec![format!("Up to date at {fix:.12}."); 2]
+    });
+    assert_eq!(fleet.json("prod-2", "/app")["workers"], 2);
+    assert!(fleet.verdict("prod-1", &bad).is_null());
+
+    browser.click("a[href='/clusters/prod-2/']");
+    see("has passed");
+    browser.click("nav a[href='/clusters/prod-2/activity']");
+    see(&format!("Approved {fix:.12} for stage prod"));
+    assert_eq!(browser.complaints(), [""; 0]);
+}

@@ -1,0 +1,213 @@
+//! One daemon, or two replicas, for several clusters.
+
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+
+use super::serve::{RARELY, get, request};
+use crate::support::fleet::{Fleet, SECRET};
+use crate::support::other_client::OtherClient;
+use crate::support::server::Server;
+
+fn hook(address: &str) {
+    let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
+    assert_eq!(request(address, &head, "{}").0, 202);
+}
+
+fn json(address: &str, path: &str) -> Value {
+    serde_json::from_str(&get(address, path).1).unwrap_or_default()
+}
+
+#[test]
+fn a_push_costs_one_fetch_and_a_cluster_that_is_down_delays_nobody() {
+    let fleet = Fleet::new(&["a", "b", "c"]);
+    fleet.configure("[clusters.down]\nzookeeper = '127.0.0.1:1'\n");
+    let reached = |commit: &str| {
+        wait("all clusters", || {
+            ["a", "b", "c"].iter().all(|it| fleet.version(it) == commit)
+        })
+    };
+    let first = fleet.push(1);
+    let (mut daemon, address) = fleet.serve(&["--poll", RARELY]);
+    reached(&first);
+    let second = fleet.push(2);
+    hook(&address);
+    reached(&second);
+    daemon.line_with("[b] Synced to");
+    wait("the view", || {
+        json(&address, "/api/v1/fleet")["stages"][0]["clusters"][0]["state"] == "unreachable"
+    });
+    wait("the status", || {
+        json(&address, "/api/v1/clusters/b/status")["state"] == "in-sync"
+    });
+
+    let metrics = get(&address, "/metrics").1;
+    for line in [
+        "treekeeper_git_fetch_total{outcome=\"succeeded\"} 2",
+        "treekeeper_zookeeper_connected{cluster=\"down\"} 0",
+        "treekeeper_zookeeper_connected{cluster=\"b\"} 1",
+        "# TYPE treekeeper_state gauge",
+    ] {
+        assert_eq!(
+            metrics.lines().filter(|it| *it == line).count(),
+            1,
+            "{line} in {metrics}"
+        );
+    }
+    let paths = [
+        "/api/v1/status",
+        "/api/v1/clusters/nope/status",
+        "/readyz",
+        "/",
+        "/clusters/a/tree",
+    ];
+    assert_eq!(paths.map(|path| get(&address, path).0), [400, 404, 200, 200, 200]);
+    fleet.run(&format!("status --server http://{address}")).expect(64);
+    fleet
+        .run(&format!("status --server http://{address} --cluster a"))
+        .expect(0);
+    assert!(
+        fleet
+            .run(&format!("plan --fleet --server http://{address}"))
+            .expect(1)
+            .stdout
+            .starts_with("a, b, c, commit")
+    );
+    daemon.signal("-TERM");
+    assert_eq!(daemon.finish().0, 0);
+}
+
+#[test]
+fn sighup_adds_and_removes_clusters() {
+    let mut fleet = Fleet::new(&["kept", "old"]);
+    fleet.configure("");
+    let first = fleet.push(1);
+    let (mut daemon, address) = fleet.serve(&["--poll", RARELY]);
+    wait("the first commit", || fleet.version("old") == first);
+    let (_, old) = fleet.clusters.remove("old").expect("a cluster");
+    let connect = Server::shared().chroot();
+    fleet.clusters.insert(
+        "new".to_owned(),
+        (connect.clone(), OtherClient::connect(&connect)),
+    );
+    fleet.configure("");
+    daemon.signal("-HUP");
+    daemon.line_with("Reloaded the configuration");
+    wait("the old cluster to be left", || {
+        old.children("/treekeeper/leader").is_empty()
+    });
+    let second = fleet.push(2);
+    hook(&address);
+    wait("both", || {
+        fleet.version("new") == second && fleet.version("kept") == second
+    });
+    assert!(old.text("/hosts").contains(&first));
+    assert_eq!(get(&address, "/api/v1/clusters/old/status").0, 404);
+}
+
+#[test]
+fn two_replicas_promote_without_a_poll_and_an_approval_survives_both() {
+    let fleet = Fleet::new(&["dev-1", "prod-1", "prod-2"]);
+    fleet.configure(
+        "[[stage]]\nname = 'dev'\nsoak = '1s'\n[[stage]]\nname = 'prod'\napprove = true\nmax_parallel = 1\n",
+    );
+    let first = fleet.push(1);
+    let (mut leader, _) = fleet.serve(&["--poll", RARELY]);
+    fleet.wait_for("dev-1", &first, "passed");
+    let (mut standby, address) = fleet.serve(&["--poll", RARELY, "--tree-directory", "second-mirror"]);
+    wait("the standby", || {
+        json(&address, "/api/v1/fleet")["stages"][1]["unapproved"] == first
+    });
+    let second = fleet.push(2);
+    hook(&address);
+    wait("the next commit", || {
+        json(&address, "/api/v1/fleet")["stages"][1]["unapproved"] == second
+    });
+    fleet.run(&format!("approve prod {first}")).expect(0);
+    fleet.wait_for("prod-2", &first, "passed");
+    let synced_at = |name: &str| {
+        fleet.verdict(name, &first)["since"]
+            .to_string()
+            .trim_matches('"')
+            .parse::<jiff::Timestamp>()
+            .ok()
+    };
+    assert!(synced_at("prod-1") < synced_at("prod-2"));
+    assert_eq!(fleet.version("prod-1"), first);
+
+    standby.messages_until_ended("-TERM");
+    leader.messages_until_ended("-TERM");
+    fleet.run(&format!("approve prod {second}")).expect(0);
+    let _next = fleet.serve(&["--poll", RARELY]);
+    fleet.wait_for("prod-2", &second, "passed");
+}
+
+#[test]
+fn the_end_of_a_freeze_acts_at_once() {
+    let fleet = Fleet::new(&["prod-1"]);
+    let end = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(5);
+    fleet.configure(&format!(
+        "[[stage]]\nname = 'prod'\nfreezes = [{{ from = '2020-01-01', to = '{end}' }}]\n"
+    ));
+    let commit = fleet.push(1);
+    let _daemon = fleet.serve(&["--poll", RARELY]);
+    wait("the sync", || fleet.version("prod-1") == commit);
+    assert!(jiff::Timestamp::now() >= end);
+}
+
+#[test]
+fn a_token_works_only_in_its_stages() {
+    let fleet = Fleet::new(&["dev-1", "prod-1"]);
+    fleet.configure("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n");
+    let commit = fleet.push(1);
+    let [dev, operator, admin] = [
+        "dev --role admin --stage dev",
+        "op --role operator --stage prod",
+        "root --role admin",
+    ]
+    .map(|it| fleet.token(it));
+    let (_daemon, address) = fleet.serve(&["--tokens", "tokens"]);
+    let send = |token: &str, line: &str, body: &str| {
+        request(
+            &address,
+            &format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}"),
+            body,
+        )
+    };
+    wait("the wait", || {
+        send(&admin, "GET /api/v1/fleet", "")
+            .1
+            .contains("Waiting for an approval")
+    });
+    let body = format!(r#"{{"stage":"prod","commit":"{commit}","reason":"go"}}"#);
+    for (token, line, body) in [
+        (&dev, "POST /api/v1/approve", &body[..]),
+        (&dev, "POST /api/v1/clusters/dev-1/approve", &body),
+        (&dev, "POST /api/v1/promote", &body),
+        (&dev, "POST /api/v1/clusters/prod-1/stop", ""),
+        (&dev, "GET /api/v1/clusters/prod-1/tree?path=/", ""),
+        (&dev, "GET /clusters/prod-1/", ""),
+        (&dev, "GET /api/v1/fleet/plan?stage=prod", ""),
+        (&operator, "POST /api/v1/promote", &body),
+    ] {
+        assert_eq!(send(token, line, body).0, 403, "{line}");
+    }
+    for line in [
+        "GET /api/v1/fleet",
+        "GET /api/v1/fleet/plan",
+        "GET /metrics",
+        "GET /",
+    ] {
+        let (status, text) = send(&dev, line, "");
+        assert!(
+            status == 200 && text.contains("dev-1") && !text.contains("prod-1"),
+            "{line}: {text}"
+        );
+    }
+    let remotely = |token: &str, command: &str| {
+        fleet.treekeeper.file("token", token);
+        fleet.run(&format!("{command} --server http://{address} --token-file token"))
+    };
+    remotely(&admin, "sync --force --cluster prod-1").expect(3);
+    remotely(&operator, &format!("approve prod {commit}")).expect(0);
+    fleet.wait_for("prod-1", &commit, "passed");
+}

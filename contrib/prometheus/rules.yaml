@@ -1,5 +1,5 @@
 # Alerts for `treekeeper serve`. The rules drop per-replica labels, so the replicas of a cluster share one alert.
-# If you run several clusters, give each one a distinct label in the scrape configuration.
+# A daemon with [clusters] labels its metrics with `cluster`. Give separate daemons distinct labels in the scrape configuration.
 #
 # Timestamp metrics are 0 from startup until the first success. To survive restarts, rules on timestamps use the
 # maximum over their whole time window, and fire only if the metric existed before that window.
@@ -54,6 +54,13 @@ groups:
         annotations:
           summary: No replica can read or compare the cluster
           description: "Run `treekeeper status --server URL` to see the cause."
+      - alert: TreekeeperDeploymentFailed
+        expr: max without (instance, pod) (treekeeper_deployment_failed) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: The newest deployment has failed
+          description: "`treekeeper status` shows why, and whether it was rolled back. Push a fix."
       - alert: TreekeeperHostFailed
         expr: max without (instance, pod) (treekeeper_hosts{state="failed"}) > 0
         for: 5m

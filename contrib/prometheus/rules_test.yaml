@@ -71,6 +71,8 @@ tests:
         values: 3x240
       - series: treekeeper_contested_paths{instance="a"}
         values: 1x240
+      - series: treekeeper_deployment_failed{instance="a",cluster="dev-1"}
+        values: 1x240
       - series: treekeeper_hosts{instance="a",state="failed"}
         values: 2x240
       - series: treekeeper_convergence_age_seconds{instance="a"}
@@ -85,6 +87,8 @@ tests:
         exp_samples:
           - labels: '{alertname="TreekeeperContested"}'
             value: 1
+          - labels: '{alertname="TreekeeperDeploymentFailed"}'
+            value: 1
           - labels: '{alertname="TreekeeperHostFailed"}'
             value: 1
           - labels: '{alertname="TreekeeperStalled"}'
@@ -93,6 +97,8 @@ tests:
         eval_time: 210m
         exp_samples:
           - labels: '{alertname="TreekeeperContested"}'
+            value: 1
+          - labels: '{alertname="TreekeeperDeploymentFailed"}'
             value: 1
           - labels: '{alertname="TreekeeperDrift"}'
             value: 1

@@ -53,7 +53,9 @@ def commands(lab: Lab) -> Iterator[str]:
     yield from (f"flag of every command: {flag}" for flag in everywhere)
     for name, flags in described.items():
         yield f"command {name}"
-        yield from (f"flag {name}: {flag}" for flag in flags - everywhere)
+        # A flag whose value is optional also works alone, which only the help shows.
+        alone = re.findall(r"(--[\w-]+) \[<", lab.output(" ".join([*name.split()[1:], "--help"])))
+        yield from (f"flag {name}: {flag}" for flag in (flags - everywhere).union(alone))
 
 
 def keys(lab: Lab) -> Iterator[str]:

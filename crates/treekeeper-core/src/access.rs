@@ -414,6 +414,8 @@ mod tests {
         Heal: admin
         Restore: admin
         Drain: admin
+        Approve: operator
+        Promote: admin
         ");
         let denied = judge(Some(&holder("ada", Role::Viewer)), Action::Stop, &tokens).unwrap_err();
         insta::assert_snapshot!(denied, @"ada has the role viewer, and this action requires operator");

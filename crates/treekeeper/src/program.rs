@@ -1,9 +1,11 @@
 //! Runs programs that the operator's configuration names: no shell, a few environment variables, a deadline.
 
-use std::io;
+use rustix::fs::{Access, access};
 use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
+use std::{env, io};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -218,6 +220,20 @@ async fn keep_end(from: &mut ChildStderr, kept: &mut Vec<u8>) {
     while let Ok(length @ 1..) = from.read(&mut chunk).await {
         kept.extend_from_slice(&chunk[..length]);
         kept.drain(..kept.len().saturating_sub(ERRORS_BYTES_MAX));
+    }
+}
+
+/// Returns the program that the system would start in a directory.
+pub fn located(program: &str, directory: &Path) -> Option<PathBuf> {
+    let can_run = |path: &PathBuf| path.is_file() && access(path, Access::EXEC_OK).is_ok();
+    match program.contains('/') {
+        true => Some(directory.join(program)).filter(can_run),
+        false => {
+            let path = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
+            env::split_paths(&path)
+                .map(|place| place.join(program))
+                .find(can_run)
+        }
     }
 }
 

@@ -139,17 +139,7 @@ impl<'a> Judge<'a> {
         let branch = &self.facts.branch;
         let mut all: Vec<&Revision> = match self.index.checked_sub(1) {
             None => branch.tip().into_iter().collect(),
-            Some(before) => {
-                let verdicts = self
-                    .facts
-                    .members_of(before)
-                    .take(1)
-                    .flat_map(|it| &it.standing.ledger.verdicts);
-                verdicts
-                    .filter(|it| it.state == VerdictState::Passed)
-                    .map(|it| &it.commit)
-                    .collect()
-            }
+            Some(before) => self.passed_in(before),
         };
         all.retain(|commit| branch.is_newer(commit, self.floor));
         let approvals = self
@@ -159,6 +149,21 @@ impl<'a> Judge<'a> {
         all.sort_by_key(|commit| branch.age(commit));
         all.dedup();
         all
+    }
+
+    /// Returns the commits that the first cluster of an earlier stage has passed.
+    fn passed_in(&self, stage: usize) -> Vec<&'a Revision> {
+        let (branch, first) = (&self.facts.branch, self.facts.members_of(stage).next());
+        let verdicts = first.map_or(&[][..], |it| &it.standing.ledger.verdicts);
+        // The branch cannot order a commit that a force push has removed, but the ledger can.
+        let is_removed = |commit| {
+            branch.age(commit).is_none() && self.members().any(|member| member.current() == Some(commit))
+        };
+        let removed = verdicts.iter().rposition(|it| is_removed(&it.commit));
+        let passed = verdicts.iter().enumerate().filter(|(place, it)| {
+            it.state == VerdictState::Passed && (Some(*place) > removed || branch.tip() == Some(&it.commit))
+        });
+        passed.map(|(_, it)| &it.commit).collect()
     }
 
     /// Returns until when the stage keeps its commit, unless that has passed, cannot pass, or has timed out.

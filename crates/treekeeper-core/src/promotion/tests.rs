@@ -1,3 +1,5 @@
+//! The rules of watches and promotion, case by case.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +14,6 @@ use crate::model::{DataVersion, Revision};
 
 const RULES: WatchRules = WatchRules {
     every: Duration::from_secs(10),
-    timeout: Duration::from_secs(10),
     period: Duration::from_secs(30),
     soak: Duration::from_secs(60),
     failures: 2,
@@ -45,7 +46,12 @@ fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
 fn check(ledger: &mut Ledger, result: Result<(), &str>, seconds: impl IntoIterator<Item = i64>) {
     for second in seconds {
         ledger.note_hosts(&HostsState::Converged, &RULES);
-        ledger.note_check(result, &HostsState::Converged, &RULES, at(second));
+        ledger.note_check(
+            (result, Duration::ZERO),
+            &HostsState::Converged,
+            &RULES,
+            at(second),
+        );
     }
 }
 
@@ -121,6 +127,18 @@ fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
         fleet('3', &["1+ 2"], &["1+"]).decide(0, at(0)).expires_at,
         Some(at(900))
     );
+}
+
+#[test]
+fn a_force_push_does_not_take_a_stage_back_unless_the_branch_went_back() {
+    let rewritten = |branch: &str, dev: &str| {
+        let mut facts = fleet('1', &[dev], &["1+ 3+"]);
+        facts.branch = Arc::new(Branch::new(branch.chars().map(commit).collect()));
+        aims(&facts, 0)
+    };
+    assert_eq!(rewritten("421", "1+ 2+ 3+"), "dev-1: 4");
+    assert_eq!(rewritten("421", "1+ 2+ 3+ 4+"), "prod-1: 4");
+    assert_eq!(rewritten("21", "1+ 2+ 3+ 2"), "prod-1: 2");
 }
 
 #[test]
@@ -267,12 +285,12 @@ fn time_without_checks_does_not_count() {
     check(&mut ledger, Ok(()), [0, 10, 9_000]);
     assert_eq!(
         ledger.verdicts[0].sentence(),
-        "111111111111 is healthy, with 30s to go"
+        "111111111111 is healthy, with 40s to go"
     );
     check(&mut ledger, Err("it is down"), [9_010]);
-    check(&mut ledger, Ok(()), [9_020, 9_030, 9_040]);
+    check(&mut ledger, Ok(()), [9_020, 9_030, 9_040, 9_050]);
     assert_eq!(ledger.verdicts[0].state, VerdictState::Watching);
-    check(&mut ledger, Ok(()), [9_050]);
+    check(&mut ledger, Ok(()), [9_060]);
     assert_eq!(ledger.verdicts[0].state, VerdictState::Passed);
 }
 

@@ -1,7 +1,7 @@
 //! The watch over a new deployment: when to check its health, and when it has passed or failed.
 //!
-//! Only time between two healthy checks counts. A new leader therefore continues the count, and an outage of all
-//! replicas cannot complete it.
+//! Only time between two healthy checks counts, and no more than one interval of a gap between them. A new leader
+//! therefore continues the count, and an outage of all replicas cannot stand in for it.
 
 use std::time::Duration;
 
@@ -22,8 +22,6 @@ const REASON_MAX: usize = 200;
 pub struct WatchRules {
     /// The interval between checks.
     pub every: Duration,
-    /// The longest that one check takes.
-    pub timeout: Duration,
     /// Zero without a health check.
     pub period: Duration,
     /// The soak of the cluster's stage.
@@ -153,10 +151,10 @@ impl Ledger {
         Due::CheckIn(interval.saturating_sub(elapsed.unwrap_or(interval)))
     }
 
-    /// Records the result of a check, and of reading the hosts after it.
+    /// Records the result of a check with its duration, and the state of the hosts after it.
     pub fn note_check(
         &mut self,
-        result: Result<(), &str>,
+        (result, took): (Result<(), &str>, Duration),
         hosts: &HostsState,
         rules: &WatchRules,
         now: Timestamp,
@@ -172,7 +170,7 @@ impl Ledger {
         let elapsed: Duration = elapsed.and_then(|it| it.try_into().ok()).unwrap_or_default();
         let is_good = result.is_ok() && *hosts == HostsState::Converged;
         if std::mem::replace(&mut verdict.watch.is_counting, is_good) && is_good {
-            let counted = milliseconds(elapsed.min(rules.every + rules.timeout));
+            let counted = milliseconds(elapsed.min(rules.every + took));
             verdict.healthy_ms = verdict.healthy_ms.saturating_add(counted);
         }
         verdict.reason = result.err().map(shortened);

@@ -315,18 +315,7 @@ fn sentence(known: &Known, state: Condition) -> String {
         (Condition::Pending, _, Some(reason)) => format!("{target} is not deployed yet: {reason}."),
         (Condition::Pending, ..) if known.look.is_none() => format!("{target} is not deployed yet."),
         (Condition::Pending, _, None) => format!("{target} is planned and waiting for a sync."),
-        (Condition::Drifted, Some(cluster), _) => {
-            let contested = match known.contested.len() {
-                0 => String::new(),
-                count => format!("; {} drifted again after every heal", counted(count, "znode")),
-            };
-            let failure = known.heal_failure.as_ref();
-            let failure = failure.map_or(String::new(), |why| format!(" Self-healing failed: {why}."));
-            format!(
-                "The tree has drifted: {}{contested}.{failure}",
-                cluster.drift.counted()
-            )
-        }
+        (Condition::Drifted, Some(cluster), _) => drifted(known, cluster),
         (Condition::Unknown, Some(cluster), _) if cluster.health() != Health::Broken => {
             format!("Drift is {}.", cluster.drift.counted())
         }
@@ -344,6 +333,17 @@ fn sentence(known: &Known, state: Condition) -> String {
         (_, Some(cluster), _) => cluster.status.clone(),
         (_, None, _) => "The daemon is starting.".to_owned(),
     }
+}
+
+fn drifted(known: &Known, cluster: &StatusReport) -> String {
+    let contested = match known.contested.len() {
+        0 => String::new(),
+        count => format!("; {} drifted again after every heal", counted(count, "znode")),
+    };
+    let failure = known.heal_failure.as_ref();
+    let failure = failure.map_or(String::new(), |why| format!(" Self-healing failed: {why}."));
+    let drift = cluster.drift.counted();
+    format!("The tree has drifted: {drift}{contested}.{failure}")
 }
 
 #[cfg(test)]

@@ -116,7 +116,7 @@ fn lifting(lift: &Lift, command: Command) -> String {
                 .to_owned()
         }
         (Lift::FailedCommit, _) => "push a fix, or deploy this commit again with `treekeeper sync --force`".to_owned(),
-        (Lift::Promotion, _) => "`treekeeper fleet` shows what each stage is waiting for".to_owned(),
+        (Lift::Promotion, _) => "`treekeeper fleet` shows what each stage is waiting for; an admin can skip the gates with `treekeeper promote`".to_owned(),
         (Lift::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
              configuration".to_owned(),
         (Lift::Principal | Lift::AclScope | Lift::Lockout | Lift::Admin | Lift::Identities | Lift::WorldReadable(_), _) => {

@@ -381,7 +381,7 @@ fn exit_codes_are_found_as_people_type_them() {
     for wanted in ["6", "exit 6", "exit code 6"] {
         assert_eq!(number(wanted), Some(6), "{wanted}");
     }
-    for wanted in ["9", "code 6", "", "exit", "TK1006", "6 exit"] {
+    for wanted in ["10", "code 6", "", "exit", "TK1006", "6 exit"] {
         assert_eq!(number(wanted), None, "{wanted}");
     }
 }

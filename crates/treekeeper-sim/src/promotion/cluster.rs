@@ -15,7 +15,6 @@ use crate::random::Random;
 /// The rules of every watch.
 pub(super) const RULES: WatchRules = WatchRules {
     every: Duration::from_secs(2),
-    timeout: Duration::from_secs(2),
     period: Duration::from_secs(8),
     soak: Duration::from_secs(SOAK as u64),
     failures: 2,
@@ -107,7 +106,8 @@ impl Cluster {
                 } else {
                     Ok(())
                 };
-                self.ledger.note_check(result, &hosts, &RULES, moment(second));
+                self.ledger
+                    .note_check((result, Duration::ZERO), &hosts, &RULES, moment(second));
                 None
             }
             Due::Response(_) => {

@@ -2,11 +2,10 @@
 //! do.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::Read;
-use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::path::Path;
 
-use rustix::fs::{Access, access};
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::convergence::{Rest, Step};
@@ -19,6 +18,7 @@ use super::run_directory::convergence_in;
 use super::sources::{Sources, Unread};
 use crate::app::Problem;
 use crate::app::agent::AgentSettings;
+use crate::program::located;
 use crate::zk::{Session, SessionOptions};
 
 /// How often the tree is read again if `/hosts` changes meanwhile.
@@ -95,20 +95,6 @@ fn fault(program: &str, directory: &Path) -> Option<String> {
         .chain(by_env)
         .find(|name| located(name, directory).is_none())?;
     Some(format!("whose interpreter {} does not exist", quoted(missing)))
-}
-
-/// Returns the program that the system would start in a directory.
-fn located(program: &str, directory: &Path) -> Option<PathBuf> {
-    let can_run = |path: &PathBuf| path.is_file() && access(path, Access::EXEC_OK).is_ok();
-    match program.contains('/') {
-        true => Some(directory.join(program)).filter(can_run),
-        false => {
-            let path = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
-            env::split_paths(&path)
-                .map(|place| place.join(program))
-                .find(can_run)
-        }
-    }
 }
 
 /// Returns what an agent would do now, without its directory or its host's node: another agent may be running.

@@ -30,14 +30,16 @@ pub struct ConfigCheck {
 pub fn check(overrides: &Overrides) -> ConfigCheck {
     let searched = config::searched(overrides);
     let files = searched.iter().filter(|path| path.exists());
+    let fleet = FleetSettings::read(overrides);
     ConfigCheck {
         files: files.map(|path| path.to_string_lossy().into_owned()).collect(),
         variables: config::variables_set(),
         warnings: config::variables_unknown()
             .iter()
             .map(|name| ignored(name))
+            .chain(fleet.iter().flat_map(FleetSettings::warnings))
             .collect(),
-        problems: match FleetSettings::read(overrides) {
+        problems: match fleet {
             Ok(fleet) => of_fleet(&fleet, overrides.cluster.as_deref()),
             Err(problem) => vec![problem],
         },

@@ -1,6 +1,7 @@
 //! Reads and plans all clusters of a configuration, for commands that have no daemon to ask.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,12 +61,9 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     let fetching = async {
         let mut branches = BTreeMap::new();
         for repository in &repositories {
-            if !branches.contains_key(&repository.origin()) {
+            if let Entry::Vacant(entry) = branches.entry(repository.origin()) {
                 let fetched = engine::branch(repository.source(None).for_a_look(), None, cancel).await;
-                branches.insert(
-                    repository.origin(),
-                    fetched.map(|it| Arc::new(it.unwrap_or_default())),
-                );
+                entry.insert(fetched.map(|it| Arc::new(it.unwrap_or_default())));
             }
         }
         branches
@@ -116,14 +114,14 @@ pub async fn plan(
     places.sort_by_key(|place| members[*place].stage);
     let mut commits = BTreeMap::new();
     for repository in places.iter().map(|place| &repositories[*place]) {
-        if !commits.contains_key(&repository.origin()) {
+        if let Entry::Vacant(entry) = commits.entry(repository.origin()) {
             let source = repository.source(request.revision.as_deref());
             let source = if request.is_fetched {
                 source.mirror_first()
             } else {
                 source
             };
-            commits.insert(repository.origin(), engine::resolve(source, cancel).await?);
+            entry.insert(engine::resolve(source, cancel).await?);
         }
     }
     let plans = places.iter().map(|place| {

@@ -1,6 +1,6 @@
 //! The settings of all clusters of a configuration, checked against each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::model::quoted;
@@ -94,6 +94,12 @@ impl FleetSettings {
             Ok(repository.sharing(Arc::clone(known)))
         };
         self.clusters.iter().zip(&readings).map(share).collect()
+    }
+
+    /// Returns what is valid but will not work on this machine, without repetitions.
+    pub fn warnings(&self) -> BTreeSet<String> {
+        let warning = |cluster: &Settings| cluster.health().ok()??.warning();
+        self.clusters.iter().filter_map(warning).collect()
     }
 
     /// Returns a problem with the name of the cluster that has it, if the configuration has `[clusters]`.

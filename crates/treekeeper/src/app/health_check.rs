@@ -1,10 +1,11 @@
 //! The health check of `[health]`: a program or a URL.
 
+use std::path::Path;
 use std::time::Duration;
 
 use hyper::Method;
-use treekeeper_core::model::Revision;
 use treekeeper_core::model::secret::{MASK, without_secrets};
+use treekeeper_core::model::{Revision, quoted};
 use treekeeper_core::promotion::{Stage, WatchRules};
 
 use super::config::Config;
@@ -24,6 +25,8 @@ const DEFAULT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 pub struct HealthCheck {
     pub rules: WatchRules,
     probe: Option<Probe>,
+    /// The longest that one check takes.
+    timeout: Duration,
     cluster: String,
     zookeeper: String,
     secret_names: Vec<String>,
@@ -72,16 +75,29 @@ impl HealthCheck {
         Ok(HealthCheck {
             rules: WatchRules {
                 every,
-                timeout: timeout.unwrap_or(every.max(DEFAULT_TIMEOUT_MIN)),
                 period: if probe.is_some() { period } else { Duration::ZERO },
                 soak: stage.map(|stage| stage.soak).unwrap_or_default(),
                 failures: keys.failures,
                 on_failure: keys.on_failure,
             },
             probe,
+            timeout: timeout.unwrap_or(every.max(DEFAULT_TIMEOUT_MIN)),
             cluster,
             zookeeper: config.zookeeper.clone(),
             secret_names: config.secrets.names.clone(),
+        })
+    }
+
+    /// Returns a warning if the program cannot be started, which would fail every deployment.
+    pub fn warning(&self) -> Option<String> {
+        let Some(Probe::Program(words)) = &self.probe else {
+            return None;
+        };
+        program::located(&words[0], Path::new(".")).is_none().then(|| {
+            let name = quoted(&words[0]);
+            format!(
+                "the health check {name} does not exist or is not executable, so every deployment will fail"
+            )
         })
     }
 
@@ -109,7 +125,7 @@ impl HealthCheck {
             ("TREEKEEPER_ZOOKEEPER", &self.zookeeper),
             ("TREEKEEPER_VERSION", commit.as_str()),
         ];
-        program::check(words, &variables, self.rules.timeout)
+        program::check(words, &variables, self.timeout)
             .await
             .map_err(|error| match &error {
                 ProgramError::Failed {
@@ -124,6 +140,7 @@ impl HealthCheck {
                         format!("{how} ({last_line})")
                     }
                 }
+                ProgramError::NotStarted(_) => format!("{} {error}", quoted(&words[0])),
                 _ => error.to_string(),
             })
     }
@@ -135,10 +152,7 @@ impl HealthCheck {
             headers: Default::default(),
             body: Default::default(),
         };
-        match Client::new(Authorities::System, self.rules.timeout)
-            .send(call)
-            .await
-        {
+        match Client::new(Authorities::System, self.timeout).send(call).await {
             Ok(reply) if reply.status().is_success() => Ok(()),
             Ok(reply) => Err(format!("responded with {}", reply.status())),
             Err(error) => Err(format!("got no response ({error})")),

@@ -2,7 +2,7 @@
 //!
 //! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::gate::Admission;
@@ -72,12 +72,18 @@ impl Watch<'_> {
     }
 
     async fn run_check(&self, session: &Session, verdict: &Verdict) -> Result<Watched, Problem> {
+        let began = Instant::now();
         let result = self.check.run(&verdict.commit).await;
         let note = |ledger: &mut Ledger, hosts: &HostsState| {
             // Otherwise another commit was deployed meanwhile, or another process has run this check.
             if ledger.current_verdict() == Some(verdict) {
                 let result = result.as_ref().copied().map_err(String::as_str);
-                ledger.note_check(result, hosts, &self.check.rules, Timestamp::now());
+                ledger.note_check(
+                    (result, began.elapsed()),
+                    hosts,
+                    &self.check.rules,
+                    Timestamp::now(),
+                );
             }
         };
         self.record(session, note).await

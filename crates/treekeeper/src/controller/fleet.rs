@@ -126,14 +126,17 @@ impl Fleet {
                 .or(facts.branch.tip().filter(|_| cluster.stage.is_some()))
                 .map(Revision::to_string);
             let question = Question::Plan(commit.or_else(|| cluster.handle.snapshot().report.target));
-            asked.push(tokio::time::timeout(PLAN_MAX, cluster.reader.read(question)));
+            asked.push(async move {
+                let answer = tokio::time::timeout(PLAN_MAX, cluster.reader.read(question)).await;
+                answer.unwrap_or_else(|_| {
+                    let away = cluster.handle.snapshot().away;
+                    Err(Problem::error(
+                        away.unwrap_or("the plan is not ready yet; try again".to_owned()),
+                    ))
+                })
+            });
         }
-        let late = |_| Err(Problem::error("the plan is not ready yet; try again"));
-        let answers: Vec<_> = join_all(asked)
-            .await
-            .into_iter()
-            .map(|it| it.unwrap_or_else(late))
-            .collect();
+        let answers = join_all(asked).await;
         FleetPlan::of(clusters.iter().zip(&answers).map(|(cluster, answer)| {
             let plan = match answer.as_deref() {
                 Ok(Answer::Plan(plan, _)) => Ok(plan),

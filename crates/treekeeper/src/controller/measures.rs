@@ -347,6 +347,7 @@ mod tests {
     fn counts(measures: &Measures) -> String {
         let mut registry = Registry::default();
         measures.register(&mut registry);
+        measures.git.register(&mut registry);
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();
         let is_count =

@@ -125,6 +125,10 @@ impl Site {
     pub(super) fn fleet_report(&self, caller: &Caller) -> FleetReport {
         let mut report = self.fleet.report();
         report.stages.retain(|stage| caller.sees(stage.name.as_deref()));
+        if report.stages.is_empty() {
+            report.problems =
+                vec!["your access is limited to stages that this daemon does not have".to_owned()];
+        }
         report
     }
 

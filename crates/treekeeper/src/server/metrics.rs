@@ -12,7 +12,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
-use treekeeper_core::promotion::VerdictState;
+use treekeeper_core::promotion::{Verdict, VerdictState};
 use treekeeper_core::report::daemon::{Condition, DaemonReport};
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
@@ -198,15 +198,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         blocked,
     );
     drift(registry, &report.drift);
-    if let Some(verdict) = &report.verdict {
-        let has_failed = i64::from(verdict.state == VerdictState::Failed);
-        gauge(
-            registry,
-            "deployment_failed",
-            "Whether the newest deployment has failed",
-            has_failed,
-        );
-    }
+    verdict(registry, report.verdict.as_ref());
     if let Some(behind) = report.behind {
         gauge(
             registry,
@@ -228,6 +220,15 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Whether the last read of the cluster succeeded",
         i64::from(connected),
     );
+}
+
+/// Adds whether the newest deployment has failed, if the cluster is watched.
+fn verdict(registry: &mut Registry, verdict: Option<&Verdict>) {
+    if let Some(verdict) = verdict {
+        let help = "Whether the newest deployment has failed";
+        let has_failed = verdict.state == VerdictState::Failed;
+        gauge(registry, "deployment_failed", help, i64::from(has_failed));
+    }
 }
 
 /// Adds how far the live tree is from the deployed commit, if that is known.
@@ -373,6 +374,7 @@ mod tests {
         treekeeper_state{treekeeper_state="stalled"} 0
         treekeeper_state{treekeeper_state="standby"} 0
         treekeeper_state{treekeeper_state="stopped"} 0
+        treekeeper_state{treekeeper_state="unhealthy"} 0
         treekeeper_state{treekeeper_state="unknown"} 0
         treekeeper_stopped 0
         treekeeper_sync_duration_seconds_count 2

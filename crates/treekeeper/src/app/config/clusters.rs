@@ -87,6 +87,9 @@ impl Sources {
                 source: layers[place].source.clone(),
             },
         );
+        if self.shared.clusters.len() > 1 && !layers.iter().any(|it| it.table.contains_key("zookeeper")) {
+            return Err(wrong(name, "`zookeeper` is required"));
+        }
         let stage = match self.shared.clusters[name].get("stage") {
             Some(Value::String(stage)) => Some(stage.clone()),
             Some(_) => return Err(wrong(name, "stage must be the quoted name of a [[stage]]")),

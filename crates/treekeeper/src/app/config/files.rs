@@ -201,6 +201,7 @@ fn key(header: Option<&str>, line: &str) -> String {
     let section = header.unwrap_or_default().trim().trim_matches(['[', ']', ' ']);
     let name = line.split('=').next().unwrap_or_default().trim();
     match section {
+        _ if name.starts_with('[') => name.trim_matches(['[', ']', ' ']).to_owned(),
         "" => name.to_owned(),
         section => format!("{section}.{name}"),
     }

@@ -147,6 +147,9 @@ pub(crate) struct Ready {
 /// Serves until a signal arrives.
 pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
     let configuration = options.configuration(global)?;
+    for warning in configuration.fleet.warnings() {
+        say::warning(&warning);
+    }
     let files = daemon::credential_files(&configuration);
     let configured = Configured::read(configuration)?;
     if options.check {

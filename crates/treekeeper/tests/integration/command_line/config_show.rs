@@ -31,6 +31,8 @@ fn without_files_everything_is_a_default() {
     # cluster                                    # not set: the connection string
     notify = []                                  # default
     decrypt = {  }                               # default
+    stage = []                                   # default
+    clusters = {  }                              # default
 
     [git]
     # url                                        # not set: required by commands that read the repository
@@ -50,6 +52,15 @@ fn without_files_everything_is_a_default() {
     list = []                                    # default
     canary = []                                  # default
     soak = "0s"                                  # default
+
+    # [health]
+    # run                                        # not set: `url` is checked, or else only the hosts
+    # url                                        # not set: `run` is checked, or else only the hosts
+    # every = "10s"                              # default
+    # timeout                                    # not set: `every`, but at least 2s
+    # period = "2m"                              # default
+    # failures = 3                               # default
+    # on_failure = "report"                      # default
 
     [roots]
     allow = []                                   # default

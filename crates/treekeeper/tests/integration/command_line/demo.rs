@@ -301,6 +301,34 @@ fn the_whole_story() {
        $ treekeeper get /shop
        {"type":"web shop","workers":6}
 
+    11. From dev to prod
+       One daemon serves many clusters. A commit soaks in dev, and prod needs an
+       approval.
+       # there are now three clusters: dev-1 in stage dev, prod-1 and prod-2 in prod
+       $ git commit -qam 'Eight workers'
+       $ treekeeper plan --fleet
+       dev-1, prod-1, prod-2, commit eda45e350bd4:
+         ~ /shop
+             ~ workers = 6 -> 8
+               (1 unchanged)
+         Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 80 bytes).
+       $ treekeeper serve --listen 127.0.0.1:PORT &
+       TIME [dev-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME [prod-1] Holding back eda45e350bd4: stage prod requires an approval.
+       $ treekeeper approve prod $(git rev-parse HEAD)
+       ...
+       Approved eda45e350bd4 for stage prod.
+       TIME [prod-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME [prod-2] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME [prod-2] eda45e350bd4 has passed.
+       $ treekeeper fleet
+       dev: Up to date at eda45e350bd4.
+         dev-1   ok           eda45e350bd4
+       
+       prod: Up to date at eda45e350bd4.
+         prod-1  ok           eda45e350bd4
+         prod-2  ok           eda45e350bd4
+
     What to try next:
       treekeeper demo --keep              leaves this server and repository running
       treekeeper demo -z HOST:PORT        runs on a real ZooKeeper, and cleans up
@@ -471,7 +499,7 @@ fn kept_it_can_be_played_with_until_ctrl_c() {
     demo.line_with("Then edit");
 
     let script = format!(
-        "cd {repository} && sed 's/workers = 6/workers = 5/' shop.zk > new && mv new shop.zk && \
+        "cd {repository} && sed 's/workers = 8/workers = 5/' shop.zk > new && mv new shop.zk && \
          git commit -qam More && {alias} plan"
     );
     let output = std::process::Command::new("sh")

@@ -57,9 +57,16 @@ fn every_configuration_in_the_documents_is_ok() {
     let treekeeper = Treekeeper::offline();
     let home = treekeeper.home();
     // What a configuration names is there, here instead of in the system's directory.
-    for name in ["webhook", "webhook.old", "oidc-client", "oidc-session", "keytab"] {
+    for name in [
+        "webhook",
+        "webhook.old",
+        "prod-1",
+        "oidc-client",
+        "oidc-session",
+        "keytab",
+    ] {
         // A keytab begins with this byte.
-        fs::write(home.join(name), "\x05 a secret that is long enough for all\n").unwrap();
+        fs::write(home.join(name), "\x05 a:secret that is long enough for all\n").unwrap();
         fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
     fs::write(
@@ -87,7 +94,9 @@ fn every_configuration_in_the_documents_is_ok() {
             let file = home.join("checked.toml");
             fs::write(
                 &file,
-                block.replace("/etc/treekeeper", &home.display().to_string()),
+                block
+                    .replace("/etc/treekeeper", &home.display().to_string())
+                    .replace("/usr/local/bin/check-solr", "true"),
             )
             .unwrap();
             let checked = treekeeper.run(&["config", "check", "--config", file.to_str().unwrap()]);

@@ -165,6 +165,9 @@ fn without_a_code_all_are_listed() {
     TK1022  acl-rule                 an ACL rule exceeds what the machine allows (exit code 3)
     TK1023  acl-lockout              treekeeper would lose access, or lacks it (exit code 3)
     TK1024  world-readable           anyone could read decrypted data (exit code 3)
+    TK1025  failed-commit            the commit has failed in this cluster before (exit code 3)
+    TK1026  promotion                the stage may not deploy this commit yet (exit code 3)
+    TK1027  deployment-failed        a health check or a host failed after the sync (exit code 9)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout
@@ -277,6 +280,8 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1022  acl-rule          an ACL rule exceeds what the machine allows (exit code 3)
     TK1023  acl-lockout       treekeeper would lose access, or lacks it (exit code 3)
     TK1024  world-readable    anyone could read decrypted data (exit code 3)
+    TK1025  failed-commit     the commit has failed in this cluster before (exit code 3)
+    TK1026  promotion         the stage may not deploy this commit yet (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

@@ -74,6 +74,8 @@ fn mistakes_in_the_configuration_are_named() {
     let one = "[clusters.a]\nstage = 'dev'\n[[stage]]\nname = 'dev'\n";
     let mistakes = [
         "[clusters.a]\n[clusters.b]\n".to_owned(),
+        "zookeeper = '127.0.0.1:1'\n[clusters.a]\n[clusters.b]\n".to_owned(),
+        "[clusters.a]\n[cluster.b]\n".to_owned(),
         "[clusters.'a b']\n".to_owned(),
         "[clusters.a]\ngit.brunch = 'main'\n".to_owned(),
         "[clusters.a]\nserve.listen = '127.0.0.1:1'\n".to_owned(),
@@ -83,7 +85,10 @@ fn mistakes_in_the_configuration_are_named() {
         "[clusters.a]\nhealth = { run = ['true'], url = 'http://127.0.0.1:1' }\n".to_owned(),
         format!("{one}[[stage]]\nname = 'prod'\n"),
         format!("{one}[[stage]]\nname = 'dev'\n"),
-        format!("{one}[clusters.b]\nstage = 'dev'\nzookeeper = '127.0.0.1:1'\ngit.branch = 'other'\n"),
+        format!(
+            "zookeeper = '127.0.0.1:2'\n{one}[clusters.b]\nstage = 'dev'\nzookeeper = '127.0.0.1:1'\ngit.branch = 'other'\n"
+        ),
+        format!("{one}soak = 4\n"),
         format!("{one}max_parallel = 0\n"),
         format!("{one}windows = [{{ days = ['mo'], from = '09:00', to = '16:00' }}]\n"),
         format!("{one}windows = [{{ from = '9', to = '16:00' }}]\n"),
@@ -113,6 +118,17 @@ fn mistakes_in_the_configuration_are_named() {
     error[TK1110]: stage "dev": "Europe/Bonn" is not a time zone such as "Europe/Berlin"
     error[TK1110]: stage "dev": the freeze from "2026-12-24" ends before it begins
     "#);
+}
+
+#[test]
+fn a_missing_health_check_is_announced_before_it_fails_a_commit() {
+    let fleet = Fleet::new(&["a"]);
+    fleet.configure("[health]\nrun = ['/nowhere/check']\nfailures = 1\n");
+    fleet.push(1);
+    for (command, status) in [("config check", 0), ("serve --check", 0), ("sync --wait", 9)] {
+        let said = fleet.run(command).expect(status).stderr;
+        assert!(said.contains("the health check \"/nowhere/check\" "), "{said}");
+    }
 }
 
 #[test]
@@ -233,6 +249,9 @@ fn plans_are_folded_only_if_their_secrets_are_equal_too() {
     fleet
         .repository
         .commit(&[("app.zk", "/app\n  password = 'canary-2'\n")]);
+    for command in ["fleet", "fleet --json"] {
+        assert!(!fleet.run(command).expect(0).stdout.contains("canary"));
+    }
     let texts = ["", " --json", " --format markdown"].map(|format| {
         fleet
             .run(&format!("plan --fleet --exit-code{format}"))
@@ -240,6 +259,25 @@ fn plans_are_folded_only_if_their_secrets_are_equal_too() {
             .stdout
     });
     assert!(texts.iter().all(|text| !text.contains("canary")), "{texts:?}");
+    let newest = &fleet
+        .repository
+        .commit(&[("app.zk", "/app\n  password = 'canary-4'\n")]);
+    let staged = Fleet {
+        repository: fleet.repository,
+        ..Fleet::new(&["prod-1"])
+    };
+    staged.configure("[[stage]]\nname = 'prod'\napprove = true\n");
+    for command in ["approve", "promote"] {
+        let line = format!("{command} prod {newest} --reason why");
+        let shown = staged.run(&line).expect(0).stdout;
+        assert!(shown.contains("password") && !shown.contains("canary"), "{shown}");
+        super::json::check(
+            "serve-order",
+            &staged.run(&(line + " --json")).expect(0).stdout,
+            command,
+        );
+    }
+    super::json::check("fleet-plan", &texts[1], "plan --fleet");
     assert!(
         texts[0].starts_with("a, c, commit") && texts[0].contains("\nb, commit"),
         "{}",

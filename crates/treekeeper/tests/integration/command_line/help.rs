@@ -22,9 +22,12 @@ fn the_help_of_the_program() {
       plan         Preview the changes that a sync would make
       sync         Deploy the newest commit to the cluster
       apply        Apply a plan that `plan --out` saved
+      approve      Approve one commit for a stage
+      promote      Send a commit to a stage without waiting
 
     Inspect:
       status       Show the deployed commit, drift, hosts and the lock
+      fleet        Show every cluster, and what each stage is waiting for
       diff         Show drift: how the live tree differs from git
       history      List past deployments, heals and edits
       hosts        List the hosts and their versions; drain or remove one
@@ -72,7 +75,8 @@ fn the_help_of_the_program() {
       -V, --version  Print version
 
     Exit codes: 0 success or in sync, 1 error, 2 differences found, 3 blocked by policy, 4 hosts not
-    converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 64 usage error
+    converged, 5 stopped, 6 lock held, 7 plan stale, 8 outcome unknown, 9 deployment failed, 64 usage
+    error
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");
@@ -142,6 +146,13 @@ fn the_help_of_sync() {
           --prune-roots
               Delete top-level znodes that earlier commits defined and this one does not
 
+          --wait
+              Wait until the hosts have converged and the health period is over; exit with 9 if the
+              deployment fails, 4 if the hosts do not converge in time, and 5 if the cluster is stopped
+
+          --wait-timeout <DURATION>
+              How long to wait [default: the health period plus 15m, or 1h with --server]
+
           --reason <TEXT>
               Reason to record in the audit log
 
@@ -176,6 +187,9 @@ fn the_options_of_every_command_are_shown_once() {
       -z, --zookeeper <HOST:PORT[,HOST:PORT...][/CHROOT]>
               ZooKeeper servers and chroot [env: TREEKEEPER_ZOOKEEPER, then ZC_ZK_CONNECTION_STRING;
               default: 127.0.0.1:2181]
+
+          --cluster <NAME>
+              Cluster to work on, if the configuration or the daemon has several
 
       -u, --url <GIT_URL>
               Git repository: an ssh or https URL, or a local path
@@ -247,8 +261,8 @@ fn the_help_of_demo() {
 
     The demo needs only git. It runs real commands against a temporary repository, a temporary ZooKeeper
     and two agents, and shows syncs, plans, a mounted directory, a canary, a slow host, drift repair, a
-    restore, a rollback, a failed deploy and the daemon. It ignores your environment and configuration
-    files, and exits with 0 only if every command behaves as expected.
+    restore, a rollback, a failed deploy, the daemon and a promotion. It ignores your environment and
+    configuration files, and exits with 0 only if every command behaves as expected.
 
     With --zookeeper it runs on a real server instead, below a new znode `treekeeper-demo-...` in the
     given chroot. That znode is removed at the end, even after a failure or Ctrl-C, and nothing else is

@@ -171,10 +171,11 @@ const MEET_NO_SECRET: [&str; 16] = [
     "man",
     "help",
 ];
-/// The commands that are tested here.
-const LOOKED_AT: [&str; 20] = [
-    "init", "audit", "sync", "plan", "apply", "status", "history", "rollback", "unpin", "lock", "validate",
-    "import", "set", "blame", "diff", "doctor", "config", "serve", "restore", "capture",
+/// The commands that are tested here, or in `fleet`.
+const LOOKED_AT: [&str; 23] = [
+    "fleet", "approve", "promote", "init", "audit", "sync", "plan", "apply", "status", "history", "rollback",
+    "unpin", "lock", "validate", "import", "set", "blame", "diff", "doctor", "config", "serve", "restore",
+    "capture",
 ];
 
 #[test]

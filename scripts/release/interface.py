@@ -54,7 +54,8 @@ def commands(lab: Lab) -> Iterator[str]:
     for name, flags in described.items():
         yield f"command {name}"
         # A flag whose value is optional also works alone, which only the help shows.
-        alone = re.findall(r"(--[\w-]+) \[<", lab.output(" ".join([*name.split()[1:], "--help"])))
+        typed = name.removeprefix("treekeeper").replace("dev server", "dev-server")
+        alone = re.findall(r"(--[\w-]+) \[<", lab.output(f"{typed} --help".strip()))
         yield from (f"flag {name}: {flag}" for flag in (flags - everywhere).union(alone))
 
 

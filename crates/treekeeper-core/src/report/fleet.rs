@@ -115,7 +115,8 @@ impl FleetReport {
                 ClusterReport::of(member, aim.as_ref(), drift(member))
             };
             let clusters = sorted(facts.members.iter().map(cell));
-            let sentence = waiting_for(&clusters).unwrap_or_else(|| "Up to date".to_owned()) + ".";
+            let sentence = waiting_for(&clusters)
+                .map_or("Up to date.".to_owned(), |open| format!("Waiting for {open}."));
             stages.push(StageReport {
                 name: None,
                 commit: None,
@@ -236,7 +237,7 @@ fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a ClusterReport>) -> Opt
         0 => String::new(),
         count => format!(" and {}", counted(count, "other cluster")),
     };
-    Some(format!("Waiting for {}{others}: {}", first.name, first.detail))
+    Some(format!("{}{others}: {}", first.name, first.detail))
 }
 
 fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[ClusterReport]) -> String {
@@ -267,7 +268,8 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         &decision.unapproved,
         rejected,
     ) {
-        (Some(waiting), ..) => waiting,
+        (Some(open), Some(commit), _) => format!("Waiting for an approval of {commit:.12}, and for {open}"),
+        (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
         (_, _, Some((member, verdict))) => {

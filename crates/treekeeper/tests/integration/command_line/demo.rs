@@ -509,7 +509,7 @@ fn kept_it_can_be_played_with_until_ctrl_c() {
         .output()
         .unwrap();
     let planned = String::from_utf8(output.stdout).unwrap();
-    assert!(planned.contains("workers = 6 -> 5"), "{planned}");
+    assert!(planned.contains("workers = 8 -> 5"), "{planned}");
 
     demo.signal("-INT");
     assert_eq!(demo.finish(), (0, String::new()));

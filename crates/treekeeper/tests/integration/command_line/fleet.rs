@@ -99,8 +99,11 @@ fn mistakes_in_the_configuration_are_named() {
         fleet.treekeeper.configure(&text);
         fleet.run("config check").expect(1).stderr
     });
-    assert_snapshot!(said.concat(), @r#"
+    let home = fleet.treekeeper.home().display().to_string();
+    assert_snapshot!(said.concat().replace(&home, "HOME"), @r#"
+    error[TK1110]: [clusters.a]: `zookeeper` is required
     error[TK1110]: clusters a and b have the same `zookeeper`, so they would overwrite each other
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:2: cluster.b must be a quoted string, not a section
     error[TK1110]: "a b" is not a cluster name: use at most 64 letters, digits, `-` and `_`
     error[TK1110]: [clusters.a]: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`
     error[TK1110]: [clusters.a]: serve.listen cannot be set for one cluster
@@ -112,6 +115,7 @@ fn mistakes_in_the_configuration_are_named() {
     hint: add a section [clusters.NAME] with stage = "prod", or remove the stage
     error[TK1110]: there are two stages with the name "dev"
     error[TK1110]: clusters a and b are in stages, so they need the same `git.url`, `git.branch` and `git.mirror`
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:5:8: stage.soak must be a quoted string, not 4
     error[TK1110]: stage "dev": max_parallel must be at least 1
     error[TK1110]: stage "dev": "mo" is not a day such as "mon"
     error[TK1110]: stage "dev": "9" is not a time such as "09:00"

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::facts::{Facts, Member, Stage};
 use super::ledger::{Approval, Grant, VERDICTS_MAX, VerdictState};
 use super::wait::Wait;
 use crate::model::Revision;
+
+/// How long it may take to store an approval in all clusters of a stage and to read it there.
+const APPROVAL_SPREADS: SignedDuration = SignedDuration::from_secs(15);
 
 /// The decision for one stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -297,7 +300,16 @@ impl<'a> Judge<'a> {
         let busy = busy.filter(|it| it.state == VerdictState::Watching && !it.watch.is_settled);
         let ends = busy.filter_map(|it| it.since.checked_add(self.stage.timeout).ok());
         let ends: Vec<Timestamp> = ends.filter(|end| *end > self.now).collect();
-        let is_ready = |member: &&Member| aims.get(&member.name).is_some_and(|aim| aim.wait.is_none());
+        // An approval reaches the clusters one by one, and those that get it later keep their places.
+        let approvals = self.members().flat_map(|it| &it.standing.ledger.approvals);
+        let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
+        let spreads_until = approved_at.and_then(|at| at.checked_add(APPROVAL_SPREADS).ok());
+        let spreads_until = spreads_until.filter(|until| *until > self.now);
+        let is_ready = |member: &&Member| {
+            let is_next = |aim: &Aim| spreads_until.is_some() && aim.commit == *commit;
+            aims.get(&member.name)
+                .is_some_and(|aim| aim.wait.is_none() || is_next(aim))
+        };
         let mut queue: Vec<&Member> = self.members().filter(is_ready).collect();
         queue.sort_by_key(|member| {
             let is_hindered = member.unreachable.is_some() || member.standing.trouble.is_some();
@@ -310,10 +322,10 @@ impl<'a> Judge<'a> {
         for member in queue.into_iter().skip(limit.saturating_sub(ends.len())) {
             let aim = aims
                 .get_mut(&member.name)
-                .filter(|_| member.standing.applying.is_none());
+                .filter(|aim| aim.wait.is_none() && member.standing.applying.is_none());
             aim.into_iter()
                 .for_each(|aim| aim.wait = Some(Wait::Turn { limit }));
         }
-        ends.into_iter().min()
+        ends.into_iter().chain(spreads_until).min()
     }
 }

@@ -239,6 +239,17 @@ fn max_parallel_counts_busy_clusters_and_skips_those_that_are_down() {
 }
 
 #[test]
+fn a_cluster_that_gets_an_approval_first_still_waits_for_its_turn() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
+    (prod(&mut facts).needs_approval, prod(&mut facts).max_parallel) = (true, Some(1));
+    let unapproved = facts.members[1].clone();
+    grant(&mut facts, Grant::Approve, '2').unwrap();
+    facts.members[1] = unapproved;
+    assert!(aims(&facts, 1).ends_with("other clusters are first"));
+    assert!(aims(&facts, 15).ends_with("prod-2: 2"));
+}
+
+#[test]
 fn windows_follow_their_zone_and_freezes_postpone_them() {
     let zone = TimeZone::fixed(offset(1));
     let window = |days: &[Weekday], from, to| Window {

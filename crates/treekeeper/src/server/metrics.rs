@@ -399,6 +399,8 @@ mod tests {
         snapshot.report.codes = vec![Code::HISTORY];
         snapshot.report.drift = Drift::Known(Counts::default());
         snapshot.report.behind = Some(2);
+        let verdict = serde_json::json!({ "commit": "1".repeat(40), "state": "failed", "since": "2026-01-02T03:04:05Z" });
+        snapshot.report.verdict = Some(serde_json::from_value(verdict).unwrap());
         let text = text(&snapshot);
         let names = samples(&text)
             .into_iter()

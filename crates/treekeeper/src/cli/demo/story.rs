@@ -234,7 +234,7 @@ pub const STORY: &[Chapter] = &[
             ),
             Hear("[prod-1] Synced to"),
             Hear("[prod-2] Synced to"),
-            Hear("has passed"),
+            Hear("[prod-2] "),
             Run("treekeeper fleet", All, Exit::Done),
         ],
     },

@@ -1,4 +1,4 @@
-//! `demo`: every line of the story, and that it leaves nothing behind, wherever it runs and however it ends.
+//! `demo` leaves nothing behind, wherever it runs and however it ends.
 
 use insta::assert_snapshot;
 
@@ -10,13 +10,13 @@ use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 
 /// Where a demo puts its files, and what must be empty afterwards.
-struct Stage {
-    treekeeper: Treekeeper,
+pub(super) struct Stage {
+    pub(super) treekeeper: Treekeeper,
     place: Repository,
 }
 
 impl Stage {
-    fn new() -> Stage {
+    pub(super) fn new() -> Stage {
         let place = Repository::new();
         std::fs::create_dir(place.place("files")).expect("a new directory");
         let files = place.place("files").display().to_string();
@@ -39,7 +39,7 @@ impl Stage {
         self.with_environment("PATH", &path)
     }
 
-    fn assert_left_nothing(&self) {
+    pub(super) fn assert_left_nothing(&self) {
         let files = std::fs::read_dir(self.place.place("files")).expect("the directory stays");
         let left: Vec<_> = files.collect();
         assert!(left.is_empty(), "files stay: {left:?}");
@@ -47,7 +47,7 @@ impl Stage {
 }
 
 /// Replaces what differs from run to run: the port, the random name, this machine and times.
-fn words(text: &str) -> String {
+pub(super) fn words(text: &str) -> String {
     let without = |text: &str, before: &str, is_part: fn(char) -> bool, word: &str| {
         let mut chunks = text.split(before);
         let first = chunks.next().unwrap_or_default().to_owned();
@@ -72,270 +72,6 @@ fn unfolded(text: &str) -> String {
         last = line.len();
     }
     out
-}
-
-#[test]
-fn the_whole_story() {
-    let stage = Stage::new();
-    let output = stage.treekeeper.run(&["demo"]).expect(0);
-    assert_eq!(output.stderr, "");
-    stage.assert_left_nothing();
-    let longest = output.stdout.lines().map(|line| line.chars().count()).max();
-    assert!(longest <= Some(100), "a terminal would break {longest:?} columns");
-    assert_snapshot!(words(&output.stdout), @r#"
-    treekeeper keeps a ZooKeeper tree in sync with files in git.
-    This demo runs on an in-memory ZooKeeper at 127.0.0.1:PORT.
-    It uses a temporary git repository, and cleans up at the end.
-
-    1. The tree lives in git
-       A tree file defines znodes with properties, and a mount turns a directory
-       into znodes.
-       $ cat shop.zk
-       /shop : web shop
-         workers = 2
-         /database
-           pool = 10
-         /preview
-           percent = 5
-       $ cat treekeeper.toml
-       [[mount]]
-       at = "/configs"
-       from = "solr"
-       layout = "files"
-
-    2. The first sync
-       ZooKeeper is empty. A sync writes the differences in one transaction, under a
-       lock.
-       $ treekeeper sync
-       INFO VCS Version: HEX
-       INFO ZK Version: initial
-       INFO Version mismatch detected, resyncing
-       INFO Importing shop.zk
-       INFO Importing solr
-       + /configs
-       + /configs/shop
-       + /configs/shop/solrconfig.xml
-       + /configs/shop/stopwords.txt
-       + /shop
-       + /shop/database
-       + /shop/preview
-       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction.
-       $ treekeeper tree /shop
-       /shop : web shop
-         workers = 2
-         /database
-           pool = 10
-         /preview
-           percent = 5
-       # the agents of web-1 and web-2 deploy this version, and report it
-
-    3. A change and its plan
-       Commit the change, preview it, and sync.
-       $ git diff -U0 | grep '^[-+] '
-       -  workers = 2
-       +  workers = 4
-       -  /preview
-       -    percent = 5
-       $ git commit -qam 'Four workers, no preview'
-       $ treekeeper plan
-       Plan for commit 1831dd205000:
-       ~ /shop
-           ~ workers = 2 -> 4
-             (1 unchanged)
-       - /shop/preview
-       Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 104 bytes).
-       $ treekeeper sync
-       ...
-       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction.
-       # web-1 is the canary: it deploys first, and then web-2, slowly
-
-    4. A slow host blocks the next sync
-       A new commit waits until every host has deployed the previous one.
-       $ git commit -qam 'A bigger pool'
-       $ treekeeper sync
-       ...
-       ERROR Version mismatch detected, can't resync since host web-2 has not converged (HEX -> HEX)
-       refused[TK1002]: 1 host has not converged
-       hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
-       # exit code 4
-       # web-2 has caught up
-       $ treekeeper sync
-       ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
-       # both hosts follow
-
-    5. Drift
-       Someone edits the live tree. The plan shows the drift, and a repair reverts
-       it.
-       $ treekeeper set /shop workers=99
-       Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-       note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync reverts it
-       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       $ treekeeper plan
-       Plan for commit ce9c027d9c94:
-       Drift since the last sync:
-       ~ /shop
-           ~ workers = 99 -> 4
-             (1 unchanged)
-       Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
-       note: 1 znode would be backed up first, because the data is not in git
-       hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; use `treekeeper sync --repair`
-       $ treekeeper sync --repair
-       ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
-
-    6. A rollback
-       The bigger pool was a mistake: roll back now, and fix it in git later.
-       $ treekeeper rollback 1
-       INFO VCS Version: HEX
-       INFO ZK Version: HEX
-       INFO Version mismatch detected, resyncing
-       INFO Importing shop.zk
-       INFO Importing solr
-       ~ /shop/database
-           ~ pool = 20 -> 10
-       Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 63 bytes).
-       Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction.
-       The cluster is pinned at 1831dd205000, which blocks a plain sync.
-       hint: `treekeeper unpin` lets the next sync deploy the newest commit
-       # both hosts follow
-       $ treekeeper sync
-       ...
-       refused[TK1006]: the cluster is pinned at 1831dd205000 by MACHINE since TIME
-       hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
-       # exit code 3
-       $ git revert --no-edit HEAD
-       [main a8bcc9d] Revert "A bigger pool"
-       ...
-       $ treekeeper unpin
-       Unpinned: it was pinned at 1831dd205000 by MACHINE since TIME.
-       The next sync deploys the newest commit.
-       $ treekeeper sync
-       ...
-       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction.
-       # both hosts follow
-
-    7. A failed deploy
-       The deploy fails on the canary, which raises ALL STOP to protect the other
-       hosts.
-       $ git commit -qam 'No workers'
-       $ treekeeper sync
-       ...
-       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction.
-       # the deploy command of web-1 fails; web-2 never starts it
-       $ treekeeper status
-       ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy 741c0bc6c378.
-       failed    741c0bc6c378 on web-1
-       next      roll back to a8bcc9df25be:
-           `treekeeper rollback a8bcc9df25be --force`
-       next      push a fix and deploy it: `treekeeper sync --force`
-       version   None
-       deployed  741c0bc6c378 by MACHINE at TIME
-       drift     none
-       branch    up to date (fetched 0s ago; --fetch refreshes)
-       lock      free
-       host      web-1  a8bcc9df25be  error: /bin/sh exited with code 1
-       host      web-2  a8bcc9df25be
-       $ git revert --no-edit HEAD
-       [main f078b69] Revert "No workers"
-       ...
-       $ treekeeper sync --force
-       ...
-       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction.
-       # both hosts deploy the fix
-
-    8. A mounted directory
-       Solr's configsets stay ordinary files, and the plan shows the changed lines.
-       $ echo and >> solr/shop/stopwords.txt
-       $ treekeeper plan --worktree .
-       ...
-           ~ text: 1 line added
-                 1  a
-                 2  the
-               + 3  and
-       Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 75 bytes).
-       $ git commit -qam 'Add a stop word'
-       $ treekeeper sync
-       ...
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
-       # both hosts follow
-
-    9. Nothing is lost
-       A repair backs up data that is not in git, so you can restore it and commit
-       it.
-       $ echo hotfix | treekeeper set /configs/shop/stopwords.txt --raw -
-       ...
-       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       $ treekeeper sync --repair
-       ...
-       ~ /configs/shop/stopwords.txt
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
-       $ treekeeper restore 12
-       ...
-       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       Self-healing of the restored znodes is paused until TIME.
-       $ treekeeper capture
-       changed /configs/shop/stopwords.txt (solr/shop/stopwords.txt)
-       Captured 1 znode in 1 file.
-       ...
-       $ git commit -qam 'Keep the hotfix'
-       $ treekeeper sync
-       ...
-       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction.
-       $ treekeeper resume --heal
-       Self-healing is no longer paused.
-       # both hosts follow
-
-    10. A daemon does all of this
-       It follows the branch: a push is live in seconds, and self-healing reverts
-       drift.
-       $ treekeeper serve --listen 127.0.0.1:PORT --poll 1s --drift heal &
-       treekeeper serves http://127.0.0.1:PORT
-       $ git commit -qam 'Six workers'
-       TIME Synced to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction.
-       # both hosts follow
-       $ treekeeper set /shop workers=99
-       ...
-       Done: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME Healed to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction.
-       $ treekeeper get /shop
-       {"type":"web shop","workers":6}
-
-    11. From dev to prod
-       One daemon serves many clusters. A commit soaks in dev, and prod needs an
-       approval.
-       # there are now three clusters: dev-1 in stage dev, prod-1 and prod-2 in prod
-       $ git commit -qam 'Eight workers'
-       $ treekeeper plan --fleet
-       dev-1, prod-1, prod-2, commit eda45e350bd4:
-         ~ /shop
-             ~ workers = 6 -> 8
-               (1 unchanged)
-         Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 80 bytes).
-       $ treekeeper serve --listen 127.0.0.1:PORT &
-       TIME [dev-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME [prod-1] Holding back eda45e350bd4: stage prod requires an approval.
-       $ treekeeper approve prod $(git rev-parse HEAD)
-       ...
-       Approved eda45e350bd4 for stage prod.
-       TIME [prod-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME [prod-2] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME [prod-2] eda45e350bd4 has passed.
-       $ treekeeper fleet
-       dev: Up to date at eda45e350bd4.
-         dev-1   ok           eda45e350bd4
-       
-       prod: Up to date at eda45e350bd4.
-         prod-1  ok           eda45e350bd4
-         prod-2  ok           eda45e350bd4
-
-    What to try next:
-      treekeeper demo --keep              leaves this server and repository running
-      treekeeper demo -z HOST:PORT        runs on a real ZooKeeper, and cleans up
-      treekeeper validate DIR             checks your tree files, without a server
-      treekeeper dev-server --import DIR  serves them in memory, for tests
-    See README.md for installation and the manual.
-    "#);
 }
 
 /// A demo on a real cluster by mistake would be an accident: only the flag allows it.

@@ -11,7 +11,11 @@ const SASL: &str = "memkeeper knows no SASL";
 /// The tests that run on Apache ZooKeeper alone, and why.
 ///
 /// `support_works` checks that each of them calls [`left_to_zookeeper`] first, and no other test does.
-pub const ONLY_ON_ZOOKEEPER: [(&str, &str); 17] = [
+pub const ONLY_ON_ZOOKEEPER: [(&str, &str); 18] = [
+    (
+        "a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod",
+        "each stage has a server of its own",
+    ),
     ("a_certificate_with_only_a_cn_is_explained", TLS),
     ("a_server_that_admits_failed_logins_gets_no_anonymous_sync", SASL),
     ("a_server_that_requires_authentication_is_named", SASL),

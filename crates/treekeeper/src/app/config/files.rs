@@ -129,7 +129,7 @@ pub fn joined(layers: &[Layer]) -> Result<Config, Problem> {
 /// Returns the `[auth]` section of a file as written.
 ///
 /// # Errors
-/// See [`layers`] for a named file.
+/// A file that cannot be read, or is not a valid configuration.
 pub fn auth(path: &Path) -> Result<Option<toml::Value>, Problem> {
     Ok(table(path)?.remove("auth"))
 }

@@ -94,7 +94,9 @@ impl Checker {
 
     /// I13: an operation says so if it has overwritten anything without a backup.
     pub(super) fn judge_unsaved(&mut self, operation: Operation, text: &str) {
-        if self.records[operation.0].is_unsaved && !text.contains("no backup of") {
+        let record = &self.records[operation.0];
+        // Servers that are restored take the writes back, and with them what the operation could know of the loss.
+        if record.is_unsaved && record.restored.is_none() && !text.contains("no backup of") {
             self.blame(
                 "I13",
                 format!("operation {} lost data and says: {text}", operation.0),

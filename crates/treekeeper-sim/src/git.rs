@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use treekeeper_core::exchange::Expected;
 use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{Rules, join_chunks, read_chunks};
-use treekeeper_core::model::{DesiredTree, Revision};
+use treekeeper_core::layer::{self, Rules};
+use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::SourceFile;
 
@@ -19,8 +19,8 @@ pub struct Source<'a> {
     pub mirror: &'a mut Mirror,
     /// The commit to deploy instead of the newest one.
     pub revision: Option<String>,
-    /// The chunk size, in bytes, for reading files.
-    pub chunk_bytes: usize,
+    /// Whether the operation gets the files themselves, and evaluates them.
+    pub passes_files: bool,
 }
 
 impl Source<'_> {
@@ -57,8 +57,7 @@ impl Source<'_> {
         }
     }
 
-    /// Reads the files of a commit in chunks, as the program does, or complete if that is not possible; adds
-    /// the nodes that they name to `expected`.
+    /// Reads the files of a commit and makes the nodes that they name `expected`.
     pub fn read(
         &self,
         revision: &Revision,
@@ -74,17 +73,15 @@ impl Source<'_> {
         let files: Vec<_> = files.into_iter().map(file).collect();
         let names = files.iter().map(|file| file.name.clone()).collect();
         let sources: Vec<_> = files.iter().cloned().map(Arc::new).collect();
-        let chunks = read_chunks(&sources, rules, self.chunk_bytes);
-        for chunk in chunks.iter().flatten().flat_map(|file| &*file.chunks) {
-            expected.add(chunk.tree());
-        }
-        Ok(match chunks.and_then(|chunks| join_chunks(&chunks, rules)) {
-            Some(joined) => Answer::Desired {
+        let (desired, diagnostics) = layer::read(&sources, rules);
+        let desired = desired.filter(|_| diagnostics.is_empty() && !self.passes_files);
+        desired
+            .iter()
+            .for_each(|desired| *expected = Expected::of(&desired.tree));
+        Ok(match desired {
+            Some(desired) => Answer::Desired {
                 names,
-                desired: Box::new(DesiredTree {
-                    ownership: rules.ownership.clone(),
-                    ..joined.desired
-                }),
+                desired: Box::new(desired),
                 protect: Vec::new(),
                 unread: Vec::new(),
                 validated: Default::default(),

@@ -37,16 +37,12 @@ impl WorkingCopy {
             files: values(files, &sources),
             ..self.rules.clone()
         };
-        self.mount(
-            layer::evaluate(sources, &rules)?.desired,
-            self.mounts.iter(),
-            files,
-        )
+        self.mount(layer::evaluate(sources, &rules)?, self.mounts.iter(), files)
     }
 
     /// Returns the znodes of some mounts alone, with their ancestors.
     pub(super) fn znodes_of(&self, mounts: &[&Declared], files: &Files) -> Option<Znodes> {
-        let nothing = layer::evaluate(Vec::new(), &self.rules).ok()?.desired;
+        let nothing = layer::evaluate(Vec::new(), &self.rules).ok()?;
         let desired = self.mount(nothing, mounts.iter().copied(), files).ok()?;
         Some(znodes(&desired))
     }

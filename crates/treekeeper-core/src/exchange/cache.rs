@@ -110,6 +110,11 @@ impl TreeCache {
             is_all_read &= !node.is_unread();
         }
         let Scope { subtrees, nodes, .. } = missing.scope;
+        let is_first = self.tree.is_empty() && !subtrees.is_empty();
+        if is_first {
+            // Grafting would hold the tree in memory twice.
+            self.tree = read.clone();
+        }
         // Parents come before their children.
         for path in nodes {
             let is_settled = self.put(&path, read);
@@ -122,7 +127,9 @@ impl TreeCache {
             }
         }
         for path in subtrees {
-            self.graft(&path, read);
+            if !is_first {
+                self.graft(&path, read);
+            }
             // No watch reports that somebody is allowed to read a znode.
             if is_all_read
                 || read
@@ -147,7 +154,10 @@ impl TreeCache {
             (None, None) => {}
             (Some(known), None) => self.tree.detach(known),
             (Some(known), Some(found)) => {
-                *self.tree.content_mut(known) = read.content(found).clone();
+                // The ancestors of mounts are read for every plan, and must keep their stamps.
+                if self.tree.content(known) != read.content(found) {
+                    *self.tree.content_mut(known) = read.content(found).clone();
+                }
                 return !read.content(found).is_unread();
             }
             (None, Some(found)) => {
@@ -173,10 +183,7 @@ impl TreeCache {
         };
         let mut parent = self.tree.root();
         for name in path.parent().iter().flat_map(ZnodePath::names) {
-            parent = match self.tree.child(parent, name) {
-                Some(child) => child,
-                None => self.tree.add(parent, name, LiveNode::unread()),
-            };
+            parent = self.tree.child_or(parent, name, LiveNode::unread());
         }
         self.tree.graft(parent, read, found);
     }

@@ -306,8 +306,7 @@ fn a_reader_is_finished_when_all_is_read_and_every_guess_decided() {
             let mut tree = Tree::new(());
             let parent = tree.add(tree.root(), "a", ());
             tree.add(parent, "x", ());
-            let mut expected = Expected::default();
-            expected.add(&tree.map(|_| Default::default()));
+            let expected = Expected::of(&tree.map(|_| Default::default()));
             let mut reader = reader();
             let batch = reader.next(0, &expected).unwrap();
             let stat = Stat {

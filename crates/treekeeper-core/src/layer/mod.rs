@@ -3,12 +3,11 @@
 //! Judges only what takes several files, or their sum, to see; what is wrong in a single line is up to the
 //! parser. Nothing here knows what is live.
 
-mod chunks;
+mod assembly;
 mod draft;
 mod encrypted_files;
 mod finish;
 mod ignored;
-mod index;
 mod join;
 mod leaves;
 mod links;
@@ -23,22 +22,18 @@ mod vault;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use chunks::{Chunk, ChunkedFile, join_chunks, may_be_chunked, read_chunk};
-
 use smart_default::SmartDefault;
 
 use crate::code::Code;
 use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
+pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
 pub use encrypted_files::{Destination, EncryptedFiles};
 pub use ignored::ignored_znodes;
-pub use index::{Index, IndexedFile, Revised};
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;
-pub use mounts::{
-    Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, patch, refused, select,
-};
+pub use mounts::{Declared, ExportedFiles, Kind, Listed, MountedFile, export_files, mount, refused, select};
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 pub use vault::{Decrypt, Vault};
 
@@ -84,14 +79,6 @@ pub struct Rules {
     pub ownership: crate::model::Ownership,
 }
 
-/// What files desire together.
-#[derive(Clone, Debug)]
-pub struct Evaluated {
-    pub desired: DesiredTree,
-    /// The steps that the expressions of each file took.
-    pub steps: Vec<usize>,
-}
-
 /// What files desire below a node of the live tree.
 #[derive(Clone, Debug)]
 pub struct Graft {
@@ -107,54 +94,41 @@ pub struct Graft {
 /// There is a tree even with diagnostics if only the parser found something: it is good for counting, and for
 /// nothing else.
 pub fn read(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, Vec<Diagnostic>) {
-    let (evaluated, diagnostics) = read_counting(files, rules);
-    let desired = evaluated.map(|evaluated| DesiredTree {
-        ownership: rules.ownership.clone(),
-        ..evaluated.desired
-    });
-    (desired, diagnostics)
+    let (desired, diagnostics) = match assemble(files, rules) {
+        Some(assembly) => (Some(assembly.desired().clone()), Vec::new()),
+        None => read_plainly(files, rules),
+    };
+    let ownership = rules.ownership.clone();
+    (
+        desired.map(|desired| DesiredTree { ownership, ..desired }),
+        diagnostics,
+    )
 }
 
-/// Returns what the texts of `files` desire together.
+/// Returns what the texts of `files` desire together, by the plain reading alone.
 ///
 /// # Errors
 /// Everything that is wrong with them.
-pub fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<Evaluated, Vec<Diagnostic>> {
+pub fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<DesiredTree, Vec<Diagnostic>> {
     let files: Vec<_> = files.into_iter().map(Arc::new).collect();
-    let (evaluated, diagnostics) = read_counting(&files, rules);
-    evaluated.filter(|_| diagnostics.is_empty()).ok_or(diagnostics)
+    let (desired, diagnostics) = read_plainly(&files, rules);
+    desired.filter(|_| diagnostics.is_empty()).ok_or(diagnostics)
 }
 
-fn read_counting(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<Evaluated>, Vec<Diagnostic>) {
-    // A chunk's nodes are dropped before those of the next are made, which is twice as fast.
-    let chunks = read_chunks(files, rules, treefile::CHUNK_BYTES);
-    match chunks.and_then(|chunks| join_chunks(&chunks, rules)) {
-        Some(joined) => (Some(joined), Vec::new()),
-        None => read_whole(files, rules),
-    }
-}
-
-/// Returns what the texts of `files` desire, in chunks of about `chunk_bytes`; `None` if anything is wrong
-/// with one of them, or if there are overlays.
-pub fn read_chunks(files: &[Arc<SourceFile>], rules: &Rules, chunk_bytes: usize) -> Option<Vec<ChunkedFile>> {
-    let may_be = |file: &Arc<SourceFile>| may_be_chunked(&file.name, file.bytes.len(), rules);
-    if !files.iter().all(may_be) {
-        return None;
-    }
-    let read = |file: &Arc<SourceFile>| {
-        let bytes = file.bytes.len();
-        let chunks = treefile::chunks(&file.bytes, chunk_bytes).into_iter();
-        let chunks = chunks.map(|range| read_chunk(&file.bytes[range], bytes, rules));
-        Some(ChunkedFile {
-            bytes,
-            chunks: chunks.collect::<Option<_>>()?,
-        })
+fn assemble(files: &[Arc<SourceFile>], rules: &Rules) -> Option<Assembly> {
+    // An assembly knows a file by its name.
+    let names: BTreeSet<&str> = files.iter().map(|file| file.name.as_str()).collect();
+    (names.len() == files.len()).then_some(())?;
+    let files = files.iter().map(|file| EvaluatedFile::of(file, rules));
+    let edits = Edits {
+        files: files.collect::<Option<_>>()?,
+        ..Edits::default()
     };
-    files.iter().map(read).collect()
+    Assembly::new(&[]).revised(edits, rules, Vault::default())
 }
 
-/// Returns what the texts of `files` desire together, and everything that is wrong with them.
-fn read_whole(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<Evaluated>, Vec<Diagnostic>) {
+/// Parses all files and then joins them. This is the reference for `assembly`, and the only reading that reports.
+fn read_plainly(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let mut trees = Vec::new();
     for file in files {
@@ -162,9 +136,8 @@ fn read_whole(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<Evaluated>, V
         trees.push(tree);
         diagnostics.extend(found);
     }
-    let steps = trees.iter().map(|tree| tree.steps).collect();
     match merge_layers(trees, rules) {
-        Ok(desired) => (Some(Evaluated { desired, steps }), diagnostics),
+        Ok(desired) => (Some(desired), diagnostics),
         Err(more) => (None, joined_diagnostics(diagnostics, more)),
     }
 }

@@ -57,7 +57,6 @@ fn file(name: &str, text: &str) -> FileTree {
             bytes: text.as_bytes().into(),
         }),
         nodes,
-        steps: 0,
     }
 }
 

@@ -38,20 +38,27 @@ pub struct Vault {
     programs: Box<dyn Decrypt>,
     /// Their directories are named as the files that are sealed next.
     pub rules: Arc<[EncryptedFiles]>,
-    /// By placeholder.
-    secrets: HashMap<Vec<u8>, Secret>,
+    secrets: Secrets,
     /// The `leaves` mounts that could not be decrypted.
     closed: Vec<(ZnodePath, Encrypted)>,
     wrong: Vec<Diagnostic>,
 }
 
-#[derive(Clone)]
-struct Secret {
+/// The encrypted files and keys, by placeholder.
+pub(super) type Secrets = HashMap<Arc<[u8]>, Arc<Secret>>;
+
+/// An encrypted file, or a key of one.
+pub(super) struct Secret {
     file: String,
     rule: EncryptedFiles,
     data: SharedBytes,
     /// Whether `data` is plaintext already: the text of a leaf.
     is_plain: bool,
+}
+
+/// Returns whether data may hold a placeholder.
+pub(super) fn has_placeholder(data: &[u8]) -> bool {
+    memchr::memmem::find(data, MARKER.as_bytes()).is_some()
 }
 
 fn placeholder(parts: &[&[u8]]) -> Vec<u8> {
@@ -93,7 +100,7 @@ impl Vault {
 
     /// Keeps a secret, and returns its placeholder.
     fn seal(&mut self, placeholder: Vec<u8>, secret: Secret) -> SharedBytes {
-        self.secrets.insert(placeholder.clone(), secret);
+        self.secrets.insert(placeholder[..].into(), Arc::new(secret));
         placeholder.into()
     }
 
@@ -161,6 +168,19 @@ impl Vault {
         Ok(())
     }
 
+    /// Returns the path that a file has in its mount.
+    pub(super) fn plain_path<'p>(&self, declared: &Declared, path: &'p str) -> &'p str {
+        let rule = EncryptedFiles::of(&self.rules, &declared.mount.file_of(path));
+        rule.map_or(path, |rule| rule.plain_name(path))
+    }
+
+    /// Adds the secrets of an earlier commit, except those of these files.
+    pub(super) fn recall(&mut self, mut earlier: Secrets, changed: &BTreeSet<&str>) {
+        earlier.retain(|_, secret| !changed.contains(secret.file.trim_start_matches("./")));
+        earlier.extend(std::mem::take(&mut self.secrets));
+        self.secrets = earlier;
+    }
+
     /// Returns the keys of an encrypted file, each with a placeholder; none if it cannot be read.
     fn seal_leaves(
         &mut self,
@@ -199,7 +219,11 @@ impl Vault {
                 data: leaf.text.as_bytes().into(),
                 is_plain: true,
             };
-            let text = self.seal(placeholder(&[&sealed, leaf.path.as_bytes()]), secret);
+            // Two mounts of one file may have other profiles, and so other values for a key.
+            let text = self.seal(
+                placeholder(&[&sealed, at.join(&leaf.path).as_str().as_bytes()]),
+                secret,
+            );
             (leaf.text, leaf.at) = (String::from_utf8_lossy(&text).into_owned(), 0..0);
         }
         Leaves {
@@ -216,36 +240,45 @@ impl Vault {
     ///
     /// # Errors
     /// Plaintext that the machine does not allow at its znode, or that cannot be its data.
-    pub fn open(
-        mut self,
-        mut desired: DesiredTree,
-        limits: &LayerLimits,
-    ) -> Result<DesiredTree, Vec<Diagnostic>> {
-        let marker = memchr::memmem::Finder::new(MARKER);
+    pub fn open(self, desired: DesiredTree, limits: &LayerLimits) -> Result<DesiredTree, Vec<Diagnostic>> {
+        let tree = &desired.tree;
         let all = (!self.secrets.is_empty())
-            .then(|| desired.tree.walk())
+            .then(|| tree.walk())
             .into_iter()
             .flatten();
-        let marked: Vec<_> = all
-            .filter(|id| marker.find(&desired.tree.content(*id).data).is_some())
+        let marked = all.filter(|id| has_placeholder(&tree.content(*id).data));
+        let sealed: Vec<_> = marked
+            .map(|id| (tree.path(id), tree.content(id).data.clone()))
             .collect();
+        Ok(self.open_at(desired, sealed, limits)?.0)
+    }
+
+    /// Does the same for the znodes with these sealed data, which may have their plaintext already; also returns the
+    /// secrets.
+    pub(super) fn open_at(
+        mut self,
+        mut desired: DesiredTree,
+        sealed: impl IntoIterator<Item = (ZnodePath, SharedBytes)>,
+        limits: &LayerLimits,
+    ) -> Result<(DesiredTree, Secrets), Vec<Diagnostic>> {
         let mut encrypted = BTreeMap::new();
-        for id in marked {
-            let (path, sealed) = (desired.tree.path(id), desired.tree.content(id).data.clone());
-            match self.open_znode(&path, &sealed, limits) {
-                Ok(Some((data, origin))) => {
-                    desired.tree.content_mut(id).data = data;
-                    encrypted.insert(path, origin);
-                }
-                Ok(None) => {}
-                Err(wrong) => self.wrong.push(*wrong),
+        for (path, sealed) in sealed {
+            let opened = self.open_znode(&path, &sealed, limits).unwrap_or_else(|wrong| {
+                self.wrong.push(*wrong);
+                None
+            });
+            let (data, origin) = opened.unzip();
+            let (tree, data) = (&mut desired.tree, data.unwrap_or(sealed));
+            if let Some(id) = tree.find(&path).filter(|id| tree.content(*id).data != data) {
+                tree.content_mut(id).data = data;
             }
+            encrypted.extend(origin.map(|origin| (path, origin)));
         }
         encrypted.extend(self.closed);
         self.wrong.truncate(DIAGNOSTICS_MAX);
         desired.encrypted = Arc::new(encrypted);
         if self.wrong.is_empty() {
-            Ok(desired)
+            Ok((desired, self.secrets))
         } else {
             Err(self.wrong)
         }

@@ -1,13 +1,13 @@
 //! What the files want the tree to be.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::acl_rules::AclRule;
-use super::{ChunkBuilder, Encrypted, NodeId, Ownership, SharedBytes, Tree, ZnodePath};
+use super::{Encrypted, Ownership, SharedBytes, Tree, ZnodePath};
 
 /// What treekeeper may do at a top-level node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -54,9 +54,6 @@ pub struct Mounted {
     pub warnings: Vec<String>,
 }
 
-/// Bytes of data that are copied for one commit: a buffer that is kept for more is not kept for nothing.
-const COPIED_BYTES_MAX: usize = 64 << 20;
-
 impl DesiredTree {
     /// Returns the tree that tree files alone define.
     pub fn new(tree: Tree<DesiredNode>, roots: Arc<BTreeMap<Box<str>, RootScope>>) -> DesiredTree {
@@ -70,47 +67,23 @@ impl DesiredTree {
         }
     }
 
-    /// Returns the tree without any plaintext.
-    pub fn sealed(&self) -> DesiredTree {
-        let mut sealed = self.clone();
-        for (path, encrypted) in &*self.encrypted {
-            if let Some(id) = sealed.tree.find(path) {
-                sealed.tree.content_mut(id).data = encrypted.sealed.clone();
-            }
-        }
-        sealed
-    }
-
     /// Returns whether every encrypted file was decrypted.
     pub fn is_decrypted(&self) -> bool {
         self.encrypted.values().all(|it| it.plaintext.fault().is_none())
     }
 
-    /// Prepares a tree to be kept after `older`: equal top-level znodes are shared with it, and the others get buffers of
-    /// their own, since each may outlive all else that was read with it.
-    pub fn follow(&mut self, older: &DesiredTree) {
-        let tree = &mut self.tree;
-        tree.share(&older.tree);
-        let tops = tree.children(tree.root()).zip(tree.places_in(&older.tree));
-        let new: Vec<NodeId> = tops
-            .filter_map(|(top, place)| place.is_none().then_some(top))
-            .collect();
-        let mut room = COPIED_BYTES_MAX;
-        for top in new {
-            let ids: Vec<NodeId> = tree.walk_from(top).collect();
-            let data = ids.iter().map(|id| &tree.content(*id).data);
-            let bytes: usize = data.clone().map(|data| data.len()).sum();
-            if bytes > room || data.clone().all(|data| data.buffer_bytes() <= 2 * bytes) {
-                continue;
-            }
-            room -= bytes;
-            let mut buffer = ChunkBuilder::with_capacity(bytes);
-            let places: Vec<_> = data.map(|data| buffer.push(data)).collect();
-            let buffer = buffer.finish();
-            for (id, place) in ids.into_iter().zip(places) {
-                tree.content_mut(id).data = buffer.part(place);
-            }
+    /// Lists a mount whose znodes are in the tree; those above it must be listed first.
+    pub fn add_mount(&mut self, mounted: Mounted) {
+        let trims = |root: &str| self.roots.get(root) == Some(&RootScope::Trim);
+        if !mounted.at.prefixes().any(trims) {
+            let scope = if mounted.trims {
+                RootScope::Trim
+            } else {
+                RootScope::Keep
+            };
+            Arc::make_mut(&mut self.roots).insert(mounted.at.as_str()[1..].into(), scope);
         }
+        self.mounted.push(mounted);
     }
 
     /// Returns the name in `roots` under which a path is managed, the longest if there are several.
@@ -136,53 +109,8 @@ impl DesiredTree {
         later.map_while(move |(root, scope)| root.starts_with(top).then_some((&**root, *scope)))
     }
 
-    /// Replaces everything at and below the top-level znodes with these names by `part`, which has no others.
-    pub fn replace_tops(&mut self, names: &BTreeSet<Box<str>>, part: &DesiredTree) {
-        self.tree.replace_tops(names, &part.tree);
-        let is_replaced = |root: &str| root.split('/').next().is_some_and(|top| names.contains(top));
-        let mounts = self.mounted.len();
-        self.mounted
-            .retain(|mounted| !is_replaced(&mounted.at.as_str()[1..]));
-        // Roots that stay the same are still shared, and so known to be the same.
-        if mounts == self.mounted.len()
-            && part.mounted.is_empty()
-            && names
-                .iter()
-                .all(|name| self.roots.get(name) == part.roots.get(name))
-        {
-            return;
-        }
-        self.mounted.extend_from_slice(&part.mounted);
-        self.mounted.sort_by(|one, other| one.at.cmp(&other.at));
-        let roots = Arc::make_mut(&mut self.roots);
-        roots.retain(|root, _| !is_replaced(root));
-        roots.extend(BTreeMap::clone(&part.roots));
-    }
-
     /// Returns whether the data at a path are those of a file as it is.
     pub fn is_mounted(&self, path: &ZnodePath) -> bool {
         self.mounted.iter().any(|mounted| path.is_within(&mounted.at))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_changed_znode_does_not_keep_the_buffer_of_a_complete_reading() {
-        let read = |text: &str| {
-            let all = SharedBytes::from(text.as_bytes());
-            let nodes = [all.part(0, 1), all.part(1, 9)].map(|data| DesiredNode { data });
-            DesiredTree::new(
-                Tree::of_children(DesiredNode::default(), &[("a", 0), ("b", 0)], nodes).unwrap(),
-                Arc::default(),
-            )
-        };
-        let (old, mut new) = (read("1the same"), read("2the same"));
-        new.follow(&old);
-        assert_eq!(new.tree.places_in(&old.tree), [None, Some(1)]);
-        let changed = &new.tree.contents().next().unwrap().data;
-        assert_eq!((&changed[..], changed.buffer_bytes()), (&b"2"[..], 1));
     }
 }

@@ -198,12 +198,6 @@ impl Ownership {
         }
     }
 
-    /// Returns the set that ignores what one of our own globs matches.
-    pub fn ignoring(globs: &[&'static str]) -> Ownership {
-        let rule = |glob: &&str| OwnershipRule::parse(glob, Share::Ignore, RuleSource::Configuration);
-        Ownership::new(globs.iter().flat_map(rule).collect())
-    }
-
     /// Returns the rules, in the order in which they were given.
     pub fn rules(&self) -> &[OwnershipRule] {
         self.0.as_ref().map_or(&[], |index| &index.rules)

@@ -98,27 +98,65 @@ impl Glob {
         found
     }
 
+    /// Returns those of some nodes that it matches; `None` stands for all.
+    pub fn find_among<T>(&self, tree: &Tree<T>, nodes: Option<&[NodeId]>) -> Vec<NodeId> {
+        let Some(nodes) = nodes else {
+            return self.find(tree);
+        };
+        nodes
+            .iter()
+            .copied()
+            .filter(|id| self.matches(&tree.path(*id)))
+            .collect()
+    }
+
+    /// Returns whether it matches any node below the root that `counts`; stops at the first.
+    pub fn matches_any<T>(&self, tree: &Tree<T>, counts: impl Fn(NodeId) -> bool) -> bool {
+        let parts: Vec<&str> = self.0[1..].split('/').collect();
+        let mut stack = vec![(tree.children(tree.root()), start(&parts))];
+        while let Some((children, reached)) = stack.last_mut() {
+            let Some(child) = children.next() else {
+                stack.pop();
+                continue;
+            };
+            let reached = step(&parts, reached, tree.name(child));
+            if reached[parts.len()] && counts(child) {
+                return true;
+            }
+            if reached[..parts.len()].contains(&true) {
+                stack.push((tree.children(child), reached));
+            }
+        }
+        false
+    }
+
     /// Returns whether the path of these names is one of those that are meant.
     pub(super) fn matches_names<'a>(&self, names: impl Iterator<Item = &'a str>) -> bool {
-        // Which first parts of the pattern match the names so far; the last one decides.
         let parts: Vec<&str> = self.0[1..].split('/').collect();
-        let mut reached = vec![false; parts.len() + 1];
-        reached[0] = true;
-        pass_over(&parts, &mut reached);
-        for name in names {
-            let mut next = vec![false; parts.len() + 1];
-            for (place, part) in parts.iter().enumerate().filter(|(place, _)| reached[*place]) {
-                if *part == ANY_DEPTH {
-                    next[place] = true;
-                } else if name_matches(part.as_bytes(), name.as_bytes()) {
-                    next[place + 1] = true;
-                }
-            }
-            pass_over(&parts, &mut next);
-            reached = next;
-        }
-        reached[parts.len()]
+        names.fold(start(&parts), |reached, name| step(&parts, &reached, name))[parts.len()]
     }
+}
+
+/// Returns which first parts of a pattern match no name at all.
+fn start(parts: &[&str]) -> Vec<bool> {
+    let mut reached = vec![false; parts.len() + 1];
+    reached[0] = true;
+    pass_over(parts, &mut reached);
+    reached
+}
+
+/// Returns which first parts of a pattern match after one more name.
+fn step(parts: &[&str], reached: &[bool], name: &str) -> Vec<bool> {
+    let mut next = vec![false; parts.len() + 1];
+    for (place, part) in parts.iter().enumerate().filter(|(place, _)| reached[*place]) {
+        if *part == ANY_DEPTH {
+            next[place] = true;
+        } else if name_matches(part.as_bytes(), name.as_bytes()) {
+            next[place + 1] = true;
+        }
+    }
+    pass_over(parts, &mut next);
+    next
 }
 
 /// Lets each `**` that is reached match no name at all.

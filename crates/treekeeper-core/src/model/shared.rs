@@ -26,11 +26,6 @@ impl SharedBytes {
         }
     }
 
-    /// Returns the size of the buffer that these bytes keep in memory.
-    pub(super) fn buffer_bytes(&self) -> usize {
-        self.chunk.as_ref().map_or(0, |chunk| chunk.len())
-    }
-
     /// Returns the bytes from `start` to `end` (exclusive), which must be within these.
     pub fn part(&self, start: usize, end: usize) -> SharedBytes {
         assert!(start <= end && end <= self.len(), "a part is within the whole");

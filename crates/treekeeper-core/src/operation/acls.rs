@@ -33,6 +33,8 @@ pub(super) struct AclLook {
     waiting: Option<(Plan, Box<LiveTree>)>,
     session: Vec<Identity>,
     own: Vec<Identity>,
+    /// The ACL of each rule, if all of them could be resolved.
+    resolved: Option<Vec<Arc<Acl>>>,
     targets: Vec<Target>,
     /// For each target; `None` while it is being read.
     found: Vec<Option<FoundAcl>>,
@@ -85,7 +87,7 @@ impl Operation {
         };
         self.identify(survey.session);
         let mut targets = match self.goal {
-            Goal::Sync => self.ruled_targets(&live, &survey.outside),
+            Goal::Sync => self.ruled_targets(&plan, &live, &survey.outside),
             Goal::Edit(_) => self.restored_targets(&live),
         };
         if let Some(within) = &self.options.within {
@@ -153,7 +155,7 @@ impl Operation {
         self.has_acl_rules().then(|| labels.into_iter().collect())
     }
 
-    fn ruled_targets(&mut self, live: &LiveTree, outside: &LiveTree) -> Vec<Target> {
+    fn ruled_targets(&mut self, plan: &Plan, live: &LiveTree, outside: &LiveTree) -> Vec<Target> {
         let Some(reaching) = self.reaching() else {
             return Vec::new();
         };
@@ -170,9 +172,10 @@ impl Operation {
         let acls = rules
             .iter()
             .map(|rule| rule.resolved(&self.context.acl, &self.acls.own).map(Arc::new));
-        let (targets, warnings) = match acls.collect::<Result<Vec<_>, _>>() {
+        let acls = acls.collect::<Result<Vec<_>, _>>();
+        let (targets, warnings) = match &acls {
             Ok(acls) => {
-                let (targets, idle) = reaching.targets(&acls, live, outside);
+                let (targets, idle) = self.unsettled_targets(reaching, acls, plan, [live, outside]);
                 let idle = idle
                     .into_iter()
                     .filter(|_| self.options.within.is_none() && faults.is_empty());
@@ -181,7 +184,7 @@ impl Operation {
                 (targets, warnings.take(NAMED_MAX).collect())
             }
             Err(name) => {
-                let fault = AclFault::UnknownPrincipal(name.to_owned());
+                let fault = AclFault::UnknownPrincipal((*name).to_owned());
                 let warning = self
                     .options
                     .is_comparison
@@ -190,9 +193,42 @@ impl Operation {
                 (Vec::new(), Vec::from_iter(warning))
             }
         };
+        self.acls.resolved = acls.ok();
         self.acls.faults.append(&mut faults);
         warnings.into_iter().for_each(|it| self.receipt.warn_once(it));
         targets
+    }
+
+    /// Returns what [`Reaching::targets`] does, without the znodes that the plan leaves alone and whose ACLs are known to
+    /// be right.
+    fn unsettled_targets(
+        &self,
+        reaching: Reaching<'_>,
+        acls: &[Arc<Acl>],
+        plan: &Plan,
+        [live, outside]: [&LiveTree; 2],
+    ) -> (Vec<Target>, Vec<usize>) {
+        let memory = self.memory.as_ref().map(|memory| &memory.acls);
+        let mut only = memory.and_then(|memory| memory.unsettled(reaching, acls, live));
+        if let Some(only) = &mut only {
+            only.extend(plan.changes.iter().map(|change| change.path().clone()));
+            only.extend(Judging::also_needed(plan, Some(reaching.desired), &[]));
+        }
+        let is_covered = |target: &Target| {
+            let known = memory.and_then(|memory| memory.recall(target, self.state_version()));
+            only.as_ref().is_none_or(|only| only.contains(&target.path))
+                || known.is_some_and(|known| known.acl.is_same_as(&target.acl))
+                || outside.find(&target.path).is_some()
+        };
+        debug_assert!(
+            reaching
+                .targets(acls, live, outside, None)
+                .0
+                .iter()
+                .all(is_covered),
+            "memory is true"
+        );
+        reaching.targets(acls, live, outside, only.as_ref())
     }
 
     /// Returns the existing znodes whose ACLs a restore puts back, except those that would expose decrypted data.
@@ -238,6 +274,7 @@ impl Operation {
         let of_others = read.split_off(read.len() - paths.len());
         let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
         let found = self.complete(&targets, read, &others);
+        self.remember_checked(&live, targets.iter().zip(&found));
         let hidden = targets
             .iter()
             .zip(&found)
@@ -293,11 +330,25 @@ impl Operation {
                 found.unwrap_or(FoundAcl::Absent)
             })
         });
-        let found = found.collect();
-        if let Some(memory) = memory.filter(|_| self.options.within.is_none()) {
-            memory.tidy(targets);
+        found.collect()
+    }
+
+    fn remember_checked<'t>(
+        &mut self,
+        live: &LiveTree,
+        found: impl Iterator<Item = (&'t Target, &'t FoundAcl)>,
+    ) {
+        let (Some(mut memory), resolved) = (self.memory.take(), self.acls.resolved.take()) else {
+            return;
+        };
+        match (self.reaching(), resolved) {
+            (Some(reaching), Some(acls)) if self.options.within.is_none() => {
+                memory.acls.checked(reaching, acls, live, found)
+            }
+            // What was just read may be newer than what the last complete check has found.
+            _ => memory.acls.unsettle(found.map(|(target, _)| target.path.clone())),
         }
-        found
+        self.memory = Some(memory);
     }
 
     /// Returns why the ACLs are refused: the first fault of each kind, with the number of the others.

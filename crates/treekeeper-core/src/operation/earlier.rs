@@ -160,14 +160,9 @@ impl Operation {
         }
         let recorded = state.commit.as_ref().and(state.tree_sha256.as_ref())?;
         let undone = plan::undone(self.files.desired.as_ref()?, plan, live)?;
-        let digest = match &self.files.digest {
-            Some(digest) => {
-                digest.force();
-                digest.followed_by(&undone)
-            }
-            None => TreeDigest::of(&undone),
-        };
-        (digest.force() == recorded).then_some(undone)
+        // The two trees share most subtrees, and so their digests.
+        self.files.digest.as_ref().map(TreeDigest::force);
+        TreeDigest::of(&undone).is_recorded_as(recorded).then_some(undone)
     }
 
     /// Returns the commits that rollbacks have left for the target, the one that this sync leaves included.

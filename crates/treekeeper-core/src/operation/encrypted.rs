@@ -1,12 +1,13 @@
 //! What encrypted files mean for an operation: which znodes are secret, and what happens without the key.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::{Failure, Mode, Operation};
 use crate::code::Code;
 use crate::model::remedy::Fix;
-use crate::model::{DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, printable};
+use crate::model::{
+    DesiredNode, DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Tree, printable,
+};
 use crate::plan::TreeDigest;
 
 /// The reasons for missing plaintext that a plan spells out.
@@ -68,14 +69,15 @@ impl Operation {
 
 /// Returns whether two commits differ in nothing but how their files are encrypted.
 pub(super) fn is_reencrypted(old: &DesiredTree, new: &DesiredTree) -> bool {
-    // These digests cover plaintext, and are never stored.
-    let digest = |tree: &DesiredTree| {
+    let without_nodes = |tree: &DesiredTree| {
         TreeDigest::of(&DesiredTree {
-            encrypted: Arc::default(),
+            tree: Tree::new(DesiredNode::default()),
             ..tree.clone()
         })
     };
     old.encrypted.keys().eq(new.encrypted.keys())
         && old.encrypted != new.encrypted
-        && digest(old).force() == digest(new).force()
+        && old.tree.len() == new.tree.len()
+        && new.tree.changed_since(&old.tree).is_empty()
+        && without_nodes(old).force() == without_nodes(new).force()
 }

@@ -156,16 +156,6 @@ pub enum Depth {
     Permitted,
 }
 
-impl Depth {
-    /// Returns how much to look at where all of it is known: one reading does for both.
-    pub fn if_known(self) -> Depth {
-        match self {
-            Depth::Versions => Depth::Hosts,
-            depth => depth,
-        }
-    }
-}
-
 /// How often a plan is made again when the tree changes under it (docs/internals/protocol.md).
 pub const REPLANS_MAX: usize = 5;
 

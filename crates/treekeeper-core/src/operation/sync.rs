@@ -226,11 +226,7 @@ impl Operation {
         self.files.names = names;
         self.receipt.roots = Arc::clone(&desired.roots);
         if self.options.mode == Mode::Apply || self.options.bump == Bump::Tree {
-            let digest = match &mut self.memory {
-                Some(memory) => memory.tree_digest(&desired),
-                None => TreeDigest::of(&desired),
-            };
-            self.files.digest = Some(digest);
+            self.files.digest = Some(TreeDigest::of(&desired));
         }
         for warning in desired.mounted.iter().flat_map(|mounted| &mounted.warnings) {
             self.receipt.warn_once(warning.clone());

@@ -238,7 +238,11 @@ impl Operation {
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
         state.protected = self.protected_from_now_on();
-        let digest = self.files.digest.as_ref().map(|digest| digest.force().to_owned());
+        // The same tree keeps its digest in the format that it has, which older releases may still read.
+        let digest = self.files.digest.as_ref().map(|digest| {
+            let recorded = state.tree_sha256.take().filter(|it| digest.is_recorded_as(it));
+            recorded.unwrap_or_else(|| digest.force().to_owned())
+        });
         state.tree_sha256 = self
             .files
             .reencrypts

@@ -51,10 +51,13 @@ impl Operation {
         let deployed = state.commit.clone()?;
         // The files may not have been read yet; what was seen once need not be looked at again.
         let is_same_tree = || match &self.files.digest {
-            Some(digest) => {
-                state.tree_sha256.as_deref()
-                    == Some(self.files.reencrypts.as_deref().unwrap_or(digest.force()))
-            }
+            Some(digest) => state
+                .tree_sha256
+                .as_ref()
+                .is_some_and(|recorded| match &self.files.reencrypts {
+                    Some(same) => same == recorded,
+                    None => digest.is_recorded_as(recorded),
+                }),
             None => state.has_seen(target),
         };
         // A version that another client has set is not left there, nor set back.

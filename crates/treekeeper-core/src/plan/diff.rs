@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use self::reach::Mounts;
+use self::recall::Entered;
 use super::added;
 use super::memory::Memory;
 use super::property::removed;
@@ -99,14 +100,13 @@ fn diff_with(
         plan: Plan::default(),
         parts: Parts::default(),
         removed: 0,
+        memory: memory.and_then(|memory| memory.for_plan(desired, options)),
     };
-    let is_done = memory.is_some_and(|memory| differ.compare_again(memory));
     match (live.find(&options.base), &options.within) {
         (Some(_), Some(within)) => {
             differ.compare_at(within);
         }
-        (Some(base), None) if !is_done => differ.compare(base),
-        (Some(_), None) => {}
+        (Some(base), None) => differ.compare(base),
         (None, _) => differ.plan.obstacles.push(Obstacle::ParentMissing {
             path: options.base.clone(),
         }),
@@ -152,6 +152,7 @@ struct Differ<'a> {
     parts: Parts,
     /// Properties that sets remove.
     removed: usize,
+    memory: Option<&'a mut Memory>,
 }
 
 /// The next step of the walk.
@@ -169,6 +170,8 @@ enum Step {
     Extra(NodeId),
     /// A desired subtree below an ephemeral node.
     Blocked { desired: NodeId, ephemeral: NodeId },
+    /// The end of a pair's children.
+    Leave(Box<Entered>),
 }
 
 impl Differ<'_> {
@@ -191,7 +194,7 @@ impl Differ<'_> {
                     is_same,
                 } if self.mounts.are_apart(reach) => {
                     self.compare_data(desired, live, reach, is_same);
-                    self.push_children(desired, live, Some(reach), &mut stack);
+                    self.enter(desired, live, reach, &mut stack);
                 }
                 step => self.count_losses(step),
             }
@@ -235,10 +238,11 @@ impl Differ<'_> {
                     is_same,
                 } => {
                     self.compare_data(desired, live, reach, is_same);
-                    self.push_children(desired, live, Some(reach), &mut stack);
+                    self.enter(desired, live, reach, &mut stack);
                 }
                 Step::Desired(id) => self.create(id, &mut stack),
                 Step::Extra(id) => self.delete(id),
+                Step::Leave(entered) => drop(self.leave(&entered)),
                 Step::Blocked { desired, ephemeral } => {
                     let (path, ephemeral) = (self.desired_path(desired), self.live.path(ephemeral));
                     self.plan

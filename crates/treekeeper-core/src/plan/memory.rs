@@ -1,33 +1,28 @@
-//! What the last plan has shown, so that the next one looks only at what has changed since.
+//! What earlier plans have shown, so that the next one looks only at what has changed since.
 //!
-//! It can't be out of date: it is known of trees as they were, and a tree that is changed is another one.
+//! It cannot be out of date: it is known of subtrees as they were, and a subtree that is changed has another stamp.
 
+use std::collections::HashMap;
+
+use super::Spared;
 use super::reach::Reach;
-use super::{Spared, TreeDigest};
-use crate::model::{DesiredTree, LiveTree};
+use crate::model::{DesiredTree, NodeId, Stamp};
 
-/// What is known of the trees that were compared last, and of the desired one that was hashed last.
+/// What is known of the trees that were compared before.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
-    pub(super) compared: Option<Compared>,
-    hashed: Option<TreeDigest>,
+    /// The desired tree that was compared last.
+    pub(super) desired: Option<DesiredTree>,
+    /// By the node of the desired tree.
+    pub(super) equal: HashMap<NodeId, Equal>,
     pub acls: super::acls::AclMemory,
 }
 
-/// Two trees, and what their comparison has shown.
-#[derive(Clone, Debug)]
-pub(super) struct Compared {
-    pub desired: DesiredTree,
-    pub live: LiveTree,
-    /// Of each top-level node of the files, in their order, if nothing at or below it had to change.
-    pub equal: Vec<Option<Equal>>,
-}
-
-/// What a plan says of subtrees that need no change.
+/// What a plan says of everything below a znode, if nothing has to change there.
 #[derive(Clone, Debug)]
 pub(super) struct Equal {
-    /// The place of the live one among the top-level nodes.
-    pub live: usize,
+    pub desired: Stamp,
+    pub live: Stamp,
     /// How far the files reach there.
     pub reach: Reach,
     pub managed: usize,
@@ -36,30 +31,14 @@ pub(super) struct Equal {
 }
 
 impl Memory {
-    /// Returns how many subtrees are known to need no change.
-    pub fn equal(&self) -> usize {
-        let compared = self.compared.iter().flat_map(|compared| &compared.equal);
-        compared.flatten().count()
-    }
-
     /// Forgets the live tree: the next plan compares everything.
     pub fn forget_live(&mut self) {
-        self.compared = None;
+        self.equal.clear();
+        self.acls.forget_trees();
     }
 
-    /// Returns the digest of the desired tree that was compared last, unless that of any tree was asked for before: once it
-    /// is forced, the next commit's costs only what has changed.
-    pub fn first_digest(&mut self) -> Option<TreeDigest> {
-        let compared = self.compared.as_ref().filter(|_| self.hashed.is_none())?;
-        Some(self.hashed.insert(TreeDigest::of(&compared.desired)).clone())
-    }
-
-    /// Returns the digest of a tree, for which only what was not seen before is hashed.
-    pub fn tree_digest(&mut self, desired: &DesiredTree) -> TreeDigest {
-        let digest = match &self.hashed {
-            Some(before) => before.followed_by(desired),
-            None => TreeDigest::of(desired),
-        };
-        self.hashed.insert(digest).clone()
+    /// Returns the desired tree that was compared last.
+    pub fn desired(&self) -> Option<&DesiredTree> {
+        self.desired.as_ref()
     }
 }

@@ -1,17 +1,21 @@
 //! The digest of everything that a commit says about the tree: every node with its data, and what may be trimmed.
 //!
-//! Most syncs need it only for their last transaction, and hashing takes about as long as parsing. So it is computed when
-//! it is first asked for: the shell may ask on another thread while the servers answer.
+//! It is a Merkle tree whose inner digests are kept in the tree itself, so the digest of the next commit costs only the
+//! paths that changed. It is computed when it is first asked for: the shell may ask on another thread while the servers
+//! answer.
 
+use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
 use super::digest::hexadecimal;
-use crate::model::{DesiredNode, DesiredTree, NodeId, RootScope, RuleSource, Share, Tree};
+use crate::model::{DesiredTree, NodeId, OwnershipRule, RootScope, RuleSource, Share, SharedBytes};
 
-/// The SHA-256 of a top-level node and everything below it.
 type TreeHash = [u8; 32];
+
+/// The last digits of every digest. They tell it from those of releases up to 0.2.0, which hashed whole subtrees.
+const FORMAT: &str = "00000002";
 
 /// The digest of a desired tree, computed at most once. A clone shares it.
 ///
@@ -22,51 +26,108 @@ pub struct TreeDigest(Arc<Hashing>);
 #[derive(Debug)]
 struct Hashing {
     desired: DesiredTree,
-    /// Of each top-level node, in their order.
-    hashes: Vec<OnceLock<TreeHash>>,
+    /// What is hashed in place of decrypted data.
+    sealed: HashMap<NodeId, SharedBytes>,
     digest: OnceLock<String>,
+    /// As 0.1.0 and as 0.2.0 recorded it.
+    older_formats: [OnceLock<String>; 2],
 }
 
 impl TreeDigest {
-    /// Returns the digest of a tree, of which nothing is hashed yet.
+    /// Returns the digest of a tree, which is not computed yet.
     pub fn of(desired: &DesiredTree) -> TreeDigest {
-        let tops = desired.tree.children(desired.tree.root());
-        TreeDigest::knowing(desired.sealed(), tops.map(|_| OnceLock::new()).collect())
-    }
-
-    /// Returns the digest of another tree, with the hashes of the top-level nodes that it shares with this one.
-    pub fn followed_by(&self, desired: &DesiredTree) -> TreeDigest {
-        let known =
-            |place: Option<usize>| place.map_or_else(OnceLock::new, |place| self.0.hashes[place].clone());
-        let desired = desired.sealed();
-        let places = desired.tree.places_in(&self.0.desired.tree);
-        TreeDigest::knowing(desired, places.into_iter().map(known).collect())
-    }
-
-    fn knowing(desired: DesiredTree, hashes: Vec<OnceLock<TreeHash>>) -> TreeDigest {
+        let sealed = desired.encrypted.iter();
+        let sealed = sealed.filter_map(|(path, it)| Some((desired.tree.find(path)?, it.sealed.clone())));
         TreeDigest(Arc::new(Hashing {
-            desired,
-            hashes,
+            desired: desired.clone(),
+            sealed: sealed.collect(),
             digest: OnceLock::new(),
+            older_formats: Default::default(),
         }))
     }
 
     /// Returns it as 64 hexadecimal digits; the first call computes it, and calls on other threads wait for that.
     pub fn force(&self) -> &str {
+        let Hashing { desired, digest, .. } = &*self.0;
+        digest.get_or_init(|| {
+            let below = desired.tree.digest(|id| self.0.hash_children(id));
+            let mut digits = of_tree(desired, below.copied().into_iter());
+            digits.replace_range(digits.len() - FORMAT.len().., FORMAT);
+            digits
+        })
+    }
+
+    /// Returns whether a state's digest, which any release may have written, is that of this tree.
+    pub fn is_recorded_as(&self, recorded: &str) -> bool {
+        if recorded.ends_with(FORMAT) {
+            return self.force() == recorded;
+        }
         let Hashing {
             desired,
-            hashes,
-            digest,
+            older_formats,
+            ..
         } = &*self.0;
-        digest.get_or_init(|| {
-            let tops = desired.tree.children(desired.tree.root()).zip(hashes);
-            let hashes = tops.map(|(top, hash)| *hash.get_or_init(|| tree_hash(&desired.tree, top)));
-            of_tree(desired, hashes)
-        })
+        let tops = desired.tree.children(desired.tree.root());
+        let second = || of_tree(desired, tops.map(|top| self.0.whole(Parts::default(), top)));
+        older_formats[1].get_or_init(second) == recorded
+            || older_formats[0].get_or_init(|| self.0.of_first_release()) == recorded
     }
 }
 
-/// Returns the digest of a tree, given the hash of each top-level node: most are the same in the next commit.
+impl Hashing {
+    fn data(&self, id: NodeId) -> &SharedBytes {
+        self.sealed
+            .get(&id)
+            .unwrap_or(&self.desired.tree.content(id).data)
+    }
+
+    /// Returns the hash of a node's children, each with the digest of what is below it.
+    fn hash_children(&self, id: NodeId) -> TreeHash {
+        let (tree, mut parts) = (&self.desired.tree, Parts::default());
+        for child in tree.children(id) {
+            parts.add(tree.name(child).as_bytes());
+            parts.add(self.data(child));
+            parts.add(tree.digest_below(child).map_or(&[], |digest| digest));
+        }
+        parts.finish()
+    }
+
+    /// Returns the digest of 0.1.0, which knew tree files only; empty for a tree with anything else.
+    fn of_first_release(&self) -> String {
+        let (desired, mut parts) = (&self.desired, Parts::default());
+        let is_own = |rule: &OwnershipRule| rule.source == RuleSource::Repository;
+        if !desired.mounted.is_empty()
+            || !desired.acl_rules.is_empty()
+            || desired.ownership.rules().iter().any(is_own)
+        {
+            return String::new();
+        }
+        for (root, scope) in &*desired.roots {
+            parts.add(root.as_bytes());
+            parts.add(if *scope == RootScope::Trim {
+                b"trim"
+            } else {
+                b"keep"
+            });
+        }
+        hexadecimal(&self.whole(parts, desired.tree.root()))
+    }
+
+    /// Returns the hash of `parts` and of all nodes from `top` on, as releases up to 0.2.0 computed it.
+    fn whole(&self, mut parts: Parts, top: NodeId) -> TreeHash {
+        let tree = &self.desired.tree;
+        let mut stack = vec![(top, 0_u32)];
+        while let Some((id, depth)) = stack.pop() {
+            parts.add(&depth.to_be_bytes());
+            parts.add(tree.name(id).as_bytes());
+            parts.add(self.data(id));
+            stack.extend(tree.children(id).rev().map(|child| (child, depth + 1)));
+        }
+        parts.finish()
+    }
+}
+
+/// Returns the digest of a tree, given the hashes of its nodes.
 fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> String {
     let mut parts = Parts::default();
     for (root, scope) in &*desired.roots {
@@ -101,19 +162,6 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
     hexadecimal(&parts.finish())
 }
 
-/// Returns the hash of the nodes from `top` on, with their places.
-fn tree_hash(tree: &Tree<DesiredNode>, top: NodeId) -> TreeHash {
-    let mut parts = Parts::default();
-    let mut stack = vec![(top, 0_u32)];
-    while let Some((id, depth)) = stack.pop() {
-        parts.add(&depth.to_be_bytes());
-        parts.add(tree.name(id).as_bytes());
-        parts.add(&tree.content(id).data);
-        stack.extend(tree.children(id).rev().map(|child| (child, depth + 1)));
-    }
-    parts.finish()
-}
-
 /// Bytes that are hashed at once: a call for each small part costs more than its hashing.
 const WAITING_BYTES_MAX: usize = 4_096;
 
@@ -144,7 +192,7 @@ impl Parts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::ZnodePath;
+    use crate::model::{DesiredNode, Tree, ZnodePath};
 
     #[test]
     fn the_digest_of_a_tree_knows_names_data_places_and_scopes() {

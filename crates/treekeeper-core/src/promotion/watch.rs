@@ -34,6 +34,7 @@ pub struct WatchRules {
 /// The response to a failed deployment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(rename = "HealthOnFailure")]
 pub enum OnFailure {
     /// Mark the commit as failed, and notify.
     #[default]

@@ -1,153 +1,213 @@
-//! Chunks of files whose nodes are encoded while they are read, without properties and values in between.
+//! Evaluates a single file into a tree of encoded nodes, without properties and values in between.
 //!
-//! Accepts only plainly valid input; for anything else the caller takes the slower path (`chunks`), which
-//! means the same.
+//! Reports nothing: `parse` says what is wrong with a file that is refused here.
 
-use super::chunks::unreported;
+use std::sync::Arc;
+
+use super::file_values::directory_of;
 use super::sink::{Key, Sink};
-use super::tree::is_path;
-use super::{ParseLimits, parser};
+use super::{FileValues, ParseLimits, SourceFile, parser};
 use crate::expression::{self, ExpressionError};
-use crate::model::{
-    ChunkBuilder, DesiredNode, SharedBytes, Span, Tree, Value, encode_entries, json, write_json,
-};
+use crate::model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json};
 
-/// Returns what a chunk of a `.zk` file (see [`super::chunks()`]) desires, and how many of `steps` it took;
-/// `None` if anything is wrong with it, repeated names included, or if a node is written as a path.
-pub fn encode_chunk(bytes: &[u8], limits: &ParseLimits, steps: usize) -> Option<(Tree<DesiredNode>, usize)> {
-    let (source, limits) = unreported(limits);
-    let (encoder, report, steps_left) =
-        parser::read(&source, bytes, &limits, steps, Encoder::new(bytes.len()));
-    if !report.is_empty() {
-        return None;
-    }
-    let tree = encoder.finish(limits.node_data_bytes)?;
-    Some((tree, steps - steps_left))
+/// Returns what a file says about each znode; `None` if anything is wrong with it.
+pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues) -> Option<Tree<Part>> {
+    let unreported = Arc::new(SourceFile {
+        name: String::new(),
+        bytes: Vec::new(),
+    });
+    let limits = ParseLimits {
+        diagnostics: 0,
+        ..limits.clone()
+    };
+    let (bytes, steps) = (
+        text_file::readable(&file.bytes),
+        parser::file_steps(file.bytes.len()),
+    );
+    let encoder = Encoder {
+        file: &file.name,
+        values,
+        node_data_bytes: limits.node_data_bytes,
+        nodes: vec![Node::new("", 0)],
+        open: Vec::new(),
+        properties: Vec::new(),
+        entries: Vec::new(),
+        data: ChunkBuilder::with_capacity(bytes.len()),
+        is_storable: true,
+    };
+    let (mut encoder, report) = parser::read(&unreported, &bytes, &limits, steps, encoder);
+    encoder.close_below(0);
+    (report.is_empty() && encoder.is_storable).then(|| encoder.finish())?
 }
 
-/// The nodes that were read so far.
+/// Places in the encoded data have 32 bits.
+const DATA_BYTES_MAX: usize = 1 << 31;
+
 struct Encoder<'a> {
-    /// Name and parent of each node.
-    nodes: Vec<(&'a str, u32)>,
-    has_paths: bool,
-    properties: Vec<Property<'a>>,
-    /// The entries of all nodes' objects, key and value of each, in the order found.
+    file: &'a str,
+    values: &'a FileValues,
+    node_data_bytes: usize,
+    /// In the order of the file, after its root.
+    nodes: Vec<Node<'a>>,
+    /// The nodes that may still get properties, outermost first.
+    open: Vec<Open>,
+    /// The properties of those nodes, in the same order.
+    properties: Vec<(Key<'a>, Entry)>,
+    /// Their keys and values as JSON.
     entries: Vec<u8>,
-    /// The values of `string_value` properties by entry: a lone one is stored differently.
-    string_values: Vec<(Span, Value)>,
+    data: ChunkBuilder,
+    is_storable: bool,
 }
 
-struct Property<'a> {
+struct Node<'a> {
+    name: &'a str,
+    parent: u32,
+    data: Span,
+    part: fn(SharedBytes) -> Part,
+}
+
+/// A node, and where its properties and their entries begin.
+struct Open {
     node: u32,
-    key: Key<'a>,
-    /// The span of its entry in [`Encoder::entries`].
-    entry: Span,
+    properties: usize,
+    entries: usize,
 }
 
-/// How many bytes of a file there are per node and per property, roughly; for sizing allocations.
-const BYTES_PER_NODE: usize = 128;
-const BYTES_PER_PROPERTY: usize = 32;
+struct Entry {
+    /// Its place in [`Encoder::entries`].
+    json: (usize, usize),
+    /// The value, if the key is `string_value`: a lone one is stored differently.
+    string_value: Option<Box<Value>>,
+}
 
-impl<'a> Encoder<'a> {
-    fn new(bytes: usize) -> Encoder<'a> {
-        Encoder {
-            nodes: Vec::with_capacity(bytes / BYTES_PER_NODE),
-            has_paths: false,
-            properties: Vec::with_capacity(bytes / BYTES_PER_PROPERTY),
-            entries: Vec::with_capacity(bytes),
-            string_values: Vec::new(),
+impl Node<'_> {
+    fn new(name: &str, parent: u32) -> Node<'_> {
+        Node {
+            name,
+            parent,
+            data: Span::default(),
+            part: Part::Properties,
         }
     }
+}
 
+impl Encoder<'_> {
     /// Begins an entry and returns its offset.
-    fn begin(&mut self, key: Key<'_>) -> u32 {
-        let start = self.entries.len() as u32;
+    fn begin(&mut self, key: Key<'_>) -> usize {
+        let start = self.entries.len();
         key.write_json(&mut self.entries);
         self.entries.push(b':');
         start
     }
 
-    /// Returns the span of the finished entry that began there.
-    fn end(&self, start: u32) -> Span {
-        (start, self.entries.len() as u32)
+    fn end(&self, start: usize, string_value: Option<Box<Value>>) -> Entry {
+        let json = (start, self.entries.len());
+        Entry { json, string_value }
     }
 
-    /// Returns the tree of the nodes, if the data of each fit in `node_data_bytes`.
-    fn finish(mut self, node_data_bytes: usize) -> Option<Tree<DesiredNode>> {
-        // Offsets have 32 bits.
-        if self.has_paths || u32::try_from(self.entries.len()).is_err() {
-            return None;
+    /// Encodes the open nodes below `parent`; returns where the entries of the outermost one began.
+    fn close_below(&mut self, parent: u32) -> Option<usize> {
+        let mut entries = None;
+        while let Some(open) = self.open.pop_if(|open| open.node != parent) {
+            self.is_storable = self.is_storable && self.close(&open).is_some();
+            self.properties.truncate(open.properties);
+            entries = Some(open.entries);
         }
-        let mut properties = std::mem::take(&mut self.properties);
-        if !properties.is_sorted_by_key(|property| property.node) {
-            // More properties of a node may follow its children.
-            properties.sort_by_key(|property| property.node);
-        }
-        let room = self.entries.len() + properties.len() + 2 * self.nodes.len();
-        let mut data = ChunkBuilder::with_capacity(room);
-        let mut places = Vec::with_capacity(self.nodes.len());
-        let mut rest = properties.as_mut_slice();
-        for number in 1..=self.nodes.len() as u32 {
-            let count = rest.iter().take_while(|property| property.node == number).count();
-            let (own, others) = rest.split_at_mut(count);
-            own.sort_unstable_by(|left, right| left.key.cmp(&right.key));
-            let place = data.add(|out| self.node_data(own, out).ok_or(())).ok()?;
-            if (place.1 - place.0) as usize > node_data_bytes {
-                return None;
-            }
-            places.push(place);
-            rest = others;
-        }
-        let data = data.finish();
-        let root = DesiredNode {
-            data: SharedBytes::default(),
-        };
-        let contents = places.into_iter().map(|place| DesiredNode {
-            data: data.part(place),
-        });
-        Tree::of_children(root, &self.nodes, contents)
+        entries
     }
 
-    /// Appends the data of a node with these properties, sorted by key; `None` if a key repeats, or if the
-    /// data can't be stored.
-    fn node_data(&self, properties: &[Property<'_>], out: &mut Vec<u8>) -> Option<()> {
-        if properties.windows(2).any(|pair| pair[0].key == pair[1].key) {
+    /// Encodes a node; `None` if a key repeats, or if the data cannot be stored.
+    fn close(&mut self, open: &Open) -> Option<()> {
+        let (node, properties) = (
+            &mut self.nodes[open.node as usize],
+            &mut self.properties[open.properties..],
+        );
+        properties.sort_unstable_by(|left, right| left.0.cmp(&right.0));
+        if properties.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return None;
         }
-        let odd = properties
-            .iter()
-            .filter(|_| !self.string_values.is_empty())
-            .find_map(|property| self.string_value(property.entry));
-        match odd {
-            Some(value) if properties.len() == 1 => {
-                return encode_entries([(&properties[0].key.text(), value)].into_iter(), out).ok();
+        let odd = properties.iter().find_map(|(_, it)| it.string_value.as_deref());
+        let mut raw = None;
+        match (odd, properties.len()) {
+            (Some(Value::Bytes(bytes)), 1) => (node.part, raw) = (Part::Bytes, Some(bytes)),
+            (Some(Value::Bytes(bytes)), _) => drop(std::str::from_utf8(bytes).ok()?),
+            // In an overlay it may join properties of the tree below.
+            (Some(value), 1) if *value == Value::Null || self.file.ends_with(".zkx") => {
+                node.part = Part::Lone
             }
-            Some(Value::Bytes(bytes)) if std::str::from_utf8(bytes).is_err() => return None,
+            (Some(_), 1) => return None,
             _ => {}
         }
-        out.push(b'{');
-        for (place, property) in properties.iter().enumerate() {
-            if place > 0 {
-                out.push(b',');
+        let object = |out: &mut Vec<u8>| {
+            out.push(b'{');
+            for (place, (_, Entry { json, .. })) in properties.iter().enumerate() {
+                if place > 0 {
+                    out.push(b',');
+                }
+                out.extend_from_slice(&self.entries[json.0..json.1]);
             }
-            let (start, end) = property.entry;
-            out.extend_from_slice(&self.entries[start as usize..end as usize]);
-        }
-        out.push(b'}');
-        Some(())
+            out.push(b'}');
+            if out.len() < DATA_BYTES_MAX {
+                Ok(())
+            } else {
+                Err(())
+            }
+        };
+        node.data = match raw {
+            Some(bytes) => self.data.push(bytes),
+            None => self.data.add(object).ok()?,
+        };
+        let (start, end) = (node.data.0 as usize, node.data.1 as usize);
+        let fits = properties.is_empty() || end - start <= self.node_data_bytes;
+        (fits && end < DATA_BYTES_MAX).then_some(())
     }
 
-    fn string_value(&self, entry: Span) -> Option<&Value> {
-        let place = self
-            .string_values
-            .binary_search_by_key(&entry, |odd| odd.0)
-            .ok()?;
-        Some(&self.string_values[place].1)
+    /// Returns the tree of the nodes, whose names may be paths; `None` if two of them are one znode.
+    fn finish(self) -> Option<Tree<Part>> {
+        let (nodes, data) = (self.nodes, self.data.finish());
+        // The first child and the next sibling of each node; 0 is none.
+        let (mut first, mut next) = (vec![0_u32; nodes.len()], vec![0_u32; nodes.len()]);
+        for (number, node) in nodes.iter().enumerate().skip(1).rev() {
+            next[number] = std::mem::replace(&mut first[node.parent as usize], number as u32);
+        }
+        let children = |parent: usize| {
+            let all = std::iter::successors(Some(first[parent]), |it| Some(next[*it as usize]));
+            let all = all.take_while(|number| *number > 0);
+            all.map(|number| step(nodes[number as usize].name, number as usize))
+        };
+        let mut tree = Tree::new(Part::Way);
+        let mut stack = vec![(tree.root(), Vec::from_iter(children(0)))];
+        while let Some((parent, mut steps)) = stack.pop() {
+            steps.sort_unstable();
+            for same in steps.chunk_by(|one, other| one.0 == other.0) {
+                let (own, through) = same.split_at(same.partition_point(|(_, rest, _)| rest.is_empty()));
+                let mut below: Vec<_> = through.iter().map(|(_, rest, node)| step(rest, *node)).collect();
+                let part = match own {
+                    [] => Part::Way,
+                    [(.., node)] => {
+                        below.extend(children(*node));
+                        (nodes[*node].part)(data.part(nodes[*node].data))
+                    }
+                    _ => return None,
+                };
+                let id = tree.add(parent, same[0].0, part);
+                stack.extend((!below.is_empty()).then_some((id, below)));
+            }
+        }
+        Some(tree)
     }
 }
 
+/// Returns the first name of a node's path, the rest of it, and the node.
+fn step(path: &str, node: usize) -> (&str, &str, usize) {
+    let path = path.trim_start_matches('/');
+    // Names are too short for a vectorized search to pay.
+    let (name, rest) = path.split_at(path.bytes().position(|byte| byte == b'/').unwrap_or(path.len()));
+    (name, rest.trim_start_matches('/'), node)
+}
+
 impl<'a> Sink<'a> for Encoder<'a> {
-    type Value = Span;
+    type Value = Entry;
 
     const SEES_REPEATS: bool = true;
 
@@ -156,32 +216,41 @@ impl<'a> Sink<'a> for Encoder<'a> {
         key: Key<'a>,
         expression: &str,
         steps_left: &mut usize,
-    ) -> Result<Span, ExpressionError> {
-        let start = self.begin(key);
-        if key.name != "string_value" {
+    ) -> Result<Entry, ExpressionError> {
+        let (start, is_odd) = (self.begin(key), key.name == "string_value");
+        let value = if expression.starts_with('@') {
+            self.values.value(directory_of(self.file), expression, key.name)?
+        } else if is_odd {
+            expression::evaluate_property(expression, key.name, steps_left)?
+        } else {
             expression::write_property(expression, key.name, steps_left, &mut self.entries)?;
-            return Ok(self.end(start));
-        }
-        let value = expression::evaluate_property(expression, key.name, steps_left)?;
+            return Ok(self.end(start, None));
+        };
         write_json(&value, &mut self.entries);
-        let entry = self.end(start);
-        self.string_values.push((entry, value));
-        Ok(entry)
+        Ok(self.end(start, is_odd.then(|| Box::new(value))))
     }
 
-    fn text(&mut self, key: Key<'a>, text: &str) -> Span {
+    fn text(&mut self, key: Key<'a>, text: &str) -> Entry {
         let start = self.begin(key);
         json::write_text(text.as_bytes(), &mut self.entries);
-        self.end(start)
+        self.end(start, None)
     }
 
     fn node(&mut self, parent: u32, name: &'a str, _at: u32) -> bool {
-        self.nodes.push((name, parent));
-        self.has_paths |= is_path(name);
-        !self.has_paths
+        if let Some(closed) = self.close_below(parent) {
+            self.entries.truncate(closed);
+        }
+        self.open.push(Open {
+            node: self.nodes.len() as u32,
+            properties: self.properties.len(),
+            entries: self.entries.len(),
+        });
+        self.nodes.push(Node::new(name, parent));
+        self.is_storable
     }
 
-    fn property(&mut self, node: u32, key: Key<'a>, entry: Span, _at: u32) {
-        self.properties.push(Property { node, key, entry });
+    fn property(&mut self, node: u32, key: Key<'a>, entry: Entry, _at: u32) {
+        self.close_below(node);
+        self.properties.push((key, entry));
     }
 }

@@ -122,18 +122,14 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
 /// Returns the files that values of a tree file name, by their paths from the directory of the tree files on.
 pub fn named_files(file: &SourceFile) -> Vec<String> {
     let bytes = crate::model::text_file::readable(&file.bytes);
-    named_in_text(&file.name, std::str::from_utf8(&bytes).unwrap_or_default())
-}
-
-/// Returns the same for some statements of the tree file with this name.
-pub(crate) fn named_in_text(file: &str, text: &str) -> Vec<String> {
+    let text = std::str::from_utf8(&bytes).unwrap_or_default();
     let names_any = |text: &str| text.contains('@');
     if !names_any(text) {
         return Vec::new();
     }
     let lines = statements(text).filter(|(_, line)| names_any(line));
     let paths = lines.filter_map(|(_, line)| named_in(line));
-    paths.map(|path| below(directory_of(file), &path)).collect()
+    paths.map(|path| below(directory_of(&file.name), &path)).collect()
 }
 
 /// Returns the file that the value of a line names, relative to its tree file.

@@ -4,7 +4,6 @@
 //! plans or ZooKeeper.
 
 mod canonical;
-mod chunks;
 pub mod diagnostic;
 pub(crate) mod edit;
 mod encoder;
@@ -20,7 +19,6 @@ mod parser;
 mod printer;
 mod report;
 mod secrets;
-mod sections;
 mod siblings;
 mod sink;
 mod statements;
@@ -29,19 +27,16 @@ mod tree;
 mod warnings;
 
 pub use canonical::{canonical, changes};
-pub use chunks::{CHUNK_BYTES, Cutter, chunks, parse_chunk};
 pub use diagnostic::{Diagnostic, Label};
-pub use encoder::encode_chunk;
+pub use encoder::encode_file;
 pub use export::{Exported, LeftOut, export};
-pub(crate) use file_values::named_in_text;
 pub use file_values::{FileValues, NotReadable, directory_of, named_files, named_in};
 pub use json::to_json;
 pub(crate) use leftovers::{is_conflict_marker, is_lfs_pointer};
 pub use limits::ParseLimits;
 pub use live::live_to_json;
-pub use parser::{file_steps, parse, parse_with};
+pub use parser::{parse, parse_with};
 pub use printer::{PrintOptions, print};
-pub use sections::{Section, sections};
 pub use statements::statements;
 pub use tree::{FileNode, FileProperty, FileTree, SourceFile};
 pub use warnings::warnings;

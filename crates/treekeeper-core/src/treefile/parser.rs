@@ -39,27 +39,25 @@ pub fn parse_with(
     let steps = file_steps(source.bytes.len());
     let source = source.readable();
     let nodes = FileNodes::new(files, directory_of(&source.name));
-    let (FileNodes { nodes, .. }, mut report, left) = read(&source, &source.bytes, limits, steps, nodes);
+    let (FileNodes { nodes, .. }, mut report) = read(&source, &source.bytes, limits, steps, nodes);
     stored::check(&nodes, limits, &mut report);
     let diagnostics = report.finish();
-    let steps = steps - left;
-    (FileTree { source, nodes, steps }, diagnostics)
+    (FileTree { source, nodes }, diagnostics)
 }
 
 /// Returns how many steps the expressions of a file of `bytes` bytes may take.
-pub fn file_steps(bytes: usize) -> usize {
+pub(super) fn file_steps(bytes: usize) -> usize {
     expression::limits::FILE_STEPS_MAX.saturating_add(bytes)
 }
 
-/// Reads `bytes`, which are the source's or a chunk of it, into `sink`; returns it, what is wrong, and the
-/// steps that are left.
+/// Reads `bytes` into `sink`; returns it, and what is wrong as diagnostics about `source`.
 pub(super) fn read<'a, S: Sink<'a>>(
     source: &'a Arc<SourceFile>,
     bytes: &'a [u8],
     limits: &'a ParseLimits,
     steps_left: usize,
     sink: S,
-) -> (S, Report<'a>, usize) {
+) -> (S, Report<'a>) {
     let mut parser = Parser {
         bytes,
         text: std::str::from_utf8(bytes).ok(),
@@ -72,7 +70,7 @@ pub(super) fn read<'a, S: Sink<'a>>(
         sink,
     };
     parser.file();
-    (parser.sink, parser.report, parser.steps_left)
+    (parser.sink, parser.report)
 }
 
 /// Whether to continue with the next line.

@@ -71,8 +71,6 @@ pub struct FileTree {
     pub source: Arc<SourceFile>,
     /// All nodes; parents come before their children.
     pub nodes: Vec<FileNode>,
-    /// The steps that its expressions took, of those that [`super::file_steps`] allows.
-    pub steps: usize,
 }
 
 /// Room for the properties of most nodes.

@@ -328,7 +328,7 @@ pub fn drive<'a>(
             repository: scene.repository.clone(),
             mirror,
             revision: ask.revision(),
-            chunk_bytes: scene.world.between(1, 64) as usize,
+            passes_files: scene.world.between(1, 64) <= 8,
         },
     }
 }

@@ -182,10 +182,7 @@ impl Driver<'_> {
         let request_timeout = Duration::from_micros(self.drive.access.request_timeout);
         let session = &self.session;
         Ok(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(match session.recall_cluster(depth).await? {
-                Some(cluster) => cluster,
-                None => read_cluster(session, depth).await?,
-            }),
+            Request::ReadCluster(depth) => Answer::Cluster(read_cluster(session, depth).await?),
             Request::Fetch { known, .. } => {
                 git::reach(&world, self.drive.access.is_faulty).await?;
                 self.drive.source.fetch(&known)

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_core::exchange::{Expected, ReadCluster, TreeCache, recall};
-use treekeeper_core::model::cluster::{ClusterReading, HOSTS_PATH, OWN_PATH};
+use treekeeper_core::exchange::{Expected, TreeCache};
 use treekeeper_core::model::{LiveTree, ZnodePath};
-use treekeeper_core::operation::{Depth, Operation, Scope};
+use treekeeper_core::operation::{Operation, Scope};
 use treekeeper_core::plan::Memory;
 
 use super::remembered::{Known, Remembered};
@@ -15,13 +14,12 @@ use crate::sabotage::Bug;
 impl Session {
     /// Makes its operations begin with what the one before has read.
     pub fn remember(&self) {
-        let known = || Known {
+        let tree = Known {
             cache: TreeCache::default(),
             watch: self.world().watch(self.client),
         };
         self.remembered.set(Some(Box::new(Remembered {
-            tree: known(),
-            cluster: known(),
+            tree,
             plans: Memory::default(),
         })));
     }
@@ -57,34 +55,6 @@ impl Session {
         }
     }
 
-    /// Returns what the cluster says of itself, and reads only what was written there since; `None` if not enough of it is
-    /// known.
-    pub async fn recall_cluster(&self, depth: Depth) -> Result<Option<ClusterReading>, SessionError> {
-        let Some(mut remembered) = self.remembered.take() else {
-            return Ok(None);
-        };
-        if let Some(operation) = self.operation() {
-            self.world()
-                .with_checker(|checker| checker.read_cluster(operation));
-        }
-        let scope = Scope::new([HOSTS_PATH, OWN_PATH].map(ZnodePath::fixed).to_vec(), Vec::new());
-        let read = self
-            .refresh(&mut remembered.cluster, &scope, &Expected::default())
-            .await;
-        self.remembered.set(Some(remembered));
-        let known =
-            read?.and_then(|live| recall(&mut ReadCluster::new(depth.if_known()), &live, &scope.subtrees));
-        let Some(Ok(cluster)) = known else {
-            return Ok(None);
-        };
-        self.world().count("daemon: clusters remembered");
-        if let Some(operation) = self.operation() {
-            self.world()
-                .with_checker(|checker| checker.read_cluster_ends(operation));
-        }
-        Ok(Some(cluster))
-    }
-
     async fn refresh(
         &self,
         known: &mut Known,
@@ -100,8 +70,7 @@ impl Session {
         // What was written while the connection was broken is never reported.
         let reported = news.paths.iter().filter(|_| !news.is_broken);
         let paths = reported.filter_map(|path| ZnodePath::of_server(path));
-        let is_of_cluster = |path: &ZnodePath| scope.subtrees.iter().any(|subtree| path.is_within(subtree));
-        let paths = paths.filter(|path| !path.is_reserved() || is_of_cluster(path));
+        let paths = paths.filter(|path| !path.is_reserved());
         match bug {
             Some(Bug::ReportsDropped) => paths.step_by(2).for_each(|path| cache.wrote(path)),
             _ => paths.for_each(|path| cache.wrote(path)),

@@ -8,8 +8,6 @@ use crate::world::Watch;
 /// What a session knows, and what earlier plans have shown.
 pub struct Remembered {
     pub tree: Known,
-    /// The hosts and treekeeper's own nodes.
-    pub cluster: Known,
     pub plans: Memory,
 }
 

@@ -42,11 +42,8 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Plac
         return places;
     }
     let mut source = repository.source(Some(revision.as_str())).for_a_look();
-    let tops = plan
-        .changes
-        .iter()
-        .filter_map(|change| change.path().names().next());
-    let read = source.writers(revision, rules, tops).or_else(|| {
+    let paths: Vec<_> = plan.changes.iter().map(Change::path).collect();
+    let read = source.writers(revision, rules, &paths).or_else(|| {
         source.fetch(&KnownCommits::default()).ok()?;
         Some(source.read(revision).ok()?.0)
     });

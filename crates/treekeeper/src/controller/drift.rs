@@ -239,7 +239,7 @@ fn paths<const N: usize>(changes: &[Change], acls: [&Vec<AclChange>; N]) -> Arc<
 ///
 /// A deployment writes the state before the tree, so it is reported here no later than any of its changes is read.
 async fn compared(link: &mut Link) -> Result<Result<Compared, NoDrift>, ZkError> {
-    let cluster = match link.read_cluster(Depth::Versions).await {
+    let cluster = match zk::read_cluster(link.session(), Depth::Versions).await {
         Err(ZkError::Denied { .. }) => zk::read_cluster(link.session(), Depth::Permitted).await?,
         read => read?,
     };

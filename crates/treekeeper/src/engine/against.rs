@@ -52,7 +52,7 @@ fn perform(
         }
         Request::Relate { deployed, target } => Answer::Relation(git()?.relation(deployed, target)?),
         Request::ReadFiles { revision, rules, .. } => {
-            git()?.read_desired(revision, rules, &Arc::default(), &Arc::default())?
+            git()?.read_desired(revision, rules, &Arc::default())?
         }
         Request::Observe(scope) => {
             let live = snapshot
@@ -95,7 +95,7 @@ fn show_deployed_values(
     let Some(deployed) = snapshot.cluster.deployed().filter(|_| has_sets) else {
         return;
     };
-    let read = repository.read_desired(&deployed, rules, &Arc::default(), &Arc::default());
+    let read = repository.read_desired(&deployed, rules, &Arc::default());
     let Ok(Answer::Desired { desired, .. }) = read else {
         return;
     };

@@ -1,23 +1,22 @@
-//! Reads all files of a commit into its desired tree: tree files, their values, settings and mounts.
+//! Reads all files of a commit into its desired tree in the plain way: tree files, their values, settings and mounts.
 //!
-//! This is the reading that reports what is wrong; `revise` only ever agrees with it.
+//! This is the reference, and the reading that reports what is wrong; `revise` only ever agrees with it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use treekeeper_core::layer::validation::{Checks, Validated};
-use treekeeper_core::layer::{self, Declared, Evaluated, Index, IndexedFile, Rules, Vault};
+use treekeeper_core::layer::{self, Assembly, Declared, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
-use super::chunks::ChunkReader;
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
 use super::mounts::mounted;
-use super::settings::{RepositorySettings, SettingsApart, settings_of};
-use crate::git::{Entry, FileSink, Mirror, OfCommit, ReadLimits, TreeFiles, is_settings_file};
+use super::settings::{RepositorySettings, settings_of};
+use crate::git::{Entry, Mirror, OfCommit, ReadLimits, TreeFiles, is_settings_file};
 
 /// What a valid commit says.
 pub(super) struct CommitTree {
@@ -25,8 +24,8 @@ pub(super) struct CommitTree {
     /// With the mounts of the configuration.
     pub settings: Arc<RepositorySettings>,
     pub listing: Listing,
-    /// Only where other commits will follow.
-    pub index: Option<Index>,
+    /// What the next commit is a change to; `None` after the plain reading.
+    pub assembly: Option<Assembly>,
     /// An upper bound of the bytes of all files: tree files, settings, values and mounts.
     pub bytes: u64,
     /// The validation rules that it has passed.
@@ -66,6 +65,22 @@ impl From<Failure> for NoTree {
     }
 }
 
+impl From<Vec<Diagnostic>> for NoTree {
+    fn from(diagnostics: Vec<Diagnostic>) -> NoTree {
+        NoTree::Invalid(diagnostics)
+    }
+}
+
+impl NoTree {
+    /// Returns it as an operation takes it.
+    pub fn answer(self) -> Result<Answer, Failure> {
+        match self {
+            NoTree::Invalid(diagnostics) => Ok(Answer::Invalid(diagnostics)),
+            NoTree::Failed(failure) => Err(failure),
+        }
+    }
+}
+
 impl CommitTree {
     /// Returns it as an operation takes it.
     pub fn answer(&self) -> Answer {
@@ -100,73 +115,56 @@ impl Listing {
             unread,
         }
     }
+
+    /// Returns the bytes of all its files.
+    pub fn bytes(&self) -> u64 {
+        self.files.iter().filter_map(|file| file.bytes).sum()
+    }
 }
 
 impl Reading<'_> {
-    /// Reads everything, in chunks where that is possible.
-    pub fn all(&mut self, mut reader: Indexing) -> Result<CommitTree, NoTree> {
-        let mut sink = SettingsApart::new(&mut reader);
+    /// Reads everything, and reports what is wrong.
+    pub fn plainly(&mut self) -> Result<CommitTree, NoTree> {
+        let (files, settings) = complete_files(self.mirror, self.revision, &self.limits)?;
+        let settings = settings.with_configured(self.rules);
+        let mut vault = self.decrypters.vault(&settings.encrypted);
+        let with_values = self.with_values(&files, &mut vault)?;
+        let mut desired = layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules))?;
+        if !settings.mounts.is_empty() {
+            let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
+            let mounts = settings.mounts.clone();
+            (desired, _) =
+                mounted(desired, mounts, self.rules, &mut files, &mut vault).map_err(failure)??;
+        }
+        let desired = vault.open(desired, &self.rules.layer_limits)?;
+        let bytes_below = self.mirror.take_bytes_below();
+        let checks = self.checks(&settings)?;
+        self.validate(&desired, &settings, &checks)?;
         let listed = self
             .mirror
-            .read_into(self.revision, &self.limits, &mut sink)
+            .list_files(self.revision, &self.limits)
             .map_err(failure)?;
-        let settings = sink.into_settings();
-        let Indexing {
-            chunks, mut indexed, ..
-        } = reader.ended();
-        let mut vault = self.decrypters.vault(&[]);
-        let (Evaluated { desired, steps }, settings) = match chunks.finish() {
-            Some(evaluated) => (evaluated, settings_of(settings, self.revision)?),
-            // Read them again, the settings too: git printed nothing if the files can't be read in chunks.
-            None => {
-                let (files, settings) = complete_files(self.mirror, self.revision, &self.limits)?;
-                indexed = indexed.and_then(|_| files.iter().map(IndexedFile::of).collect());
-                vault.rules = settings.encrypted[..].into();
-                (self.evaluate(files, &mut vault)?, settings)
-            }
-        };
-        let settings = settings.with_configured(self.rules);
-        vault.rules = settings.encrypted[..].into();
-        let desired = self.mount(desired, settings.mounts.clone(), &mut vault)?;
-        let desired = vault
-            .open(desired, &self.rules.layer_limits)
-            .map_err(NoTree::Invalid)?;
-        let bytes: u64 = listed.files.iter().filter_map(|file| file.bytes).sum();
-        let tree = CommitTree {
+        let listing = Listing::new(listed, &settings.mounts);
+        Ok(CommitTree {
+            validated: checks.validated(&desired),
             desired,
-            listing: Listing::new(listed, &settings.mounts),
+            bytes: listing.bytes() + bytes_below,
+            listing,
             settings: Arc::new(settings),
-            index: indexed.map(|indexed| Index::new(indexed, steps)),
-            bytes: bytes + self.mirror.take_bytes_below(),
-            checks: Checks::default(),
-            validated: Validated::default(),
-        };
-        self.validated(tree, None)
+            assembly: None,
+            checks,
+        })
     }
 
-    /// Returns what tree files desire, with the files that their values name.
-    pub fn evaluate(&mut self, files: Vec<SourceFile>, vault: &mut Vault) -> Result<Evaluated, NoTree> {
+    /// Returns the rules with the files that values of these tree files name, if any are named; `vault` seals those that
+    /// are encrypted.
+    pub fn with_values(&mut self, files: &[SourceFile], vault: &mut Vault) -> Result<Option<Rules>, Failure> {
         let mut below = OfCommit::new(self.mirror, self.revision, &self.limits);
         let mut with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
         with_values
             .iter_mut()
             .for_each(|rules| vault.seal_values(&mut rules.files));
-        layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules)).map_err(NoTree::Invalid)
-    }
-
-    /// Returns the tree with these mounts.
-    pub fn mount(
-        &mut self,
-        desired: DesiredTree,
-        mounts: Vec<Declared>,
-        vault: &mut Vault,
-    ) -> Result<DesiredTree, NoTree> {
-        if mounts.is_empty() {
-            return Ok(desired);
-        }
-        let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
-        let mounted = mounted(desired, mounts, self.rules, &mut files, vault).map_err(failure)?;
-        mounted.map(|(desired, _)| desired).map_err(NoTree::Invalid)
+        Ok(with_values)
     }
 }
 
@@ -180,66 +178,4 @@ pub(super) fn complete_files(
     let is_settings = |file: &SourceFile| is_settings_file(file.name.as_bytes());
     let (settings, files) = files.into_iter().partition(is_settings);
     Ok((files, settings_of(settings, revision)?))
-}
-
-/// Passes files on to be read in chunks, and may index them: the text of one file is held at a time.
-pub(super) struct Indexing {
-    chunks: ChunkReader,
-    is_wanted: IsWanted,
-    /// The files that are complete; `None` if no index is made.
-    indexed: Option<Vec<IndexedFile>>,
-    names: Vec<String>,
-    /// What has arrived of the next one.
-    text: Vec<u8>,
-}
-
-type IsWanted = fn(&[(&str, usize)]) -> bool;
-
-impl Indexing {
-    /// Returns a sink that makes an index if one `is_wanted` of files with these names and sizes.
-    pub fn new(chunks: ChunkReader, is_wanted: IsWanted) -> Indexing {
-        Indexing {
-            chunks,
-            is_wanted,
-            indexed: None,
-            names: Vec::new(),
-            text: Vec::new(),
-        }
-    }
-
-    fn ended(mut self) -> Indexing {
-        self.advance(self.names.len());
-        self
-    }
-
-    /// Indexes the files before this one; those without bytes are never received.
-    fn advance(&mut self, file: usize) {
-        while let Some(indexed) = self.indexed.as_mut().filter(|indexed| indexed.len() < file) {
-            let name = std::mem::take(&mut self.names[indexed.len()]);
-            let bytes = std::mem::take(&mut self.text);
-            match IndexedFile::of(&SourceFile { name, bytes }) {
-                Some(complete) => indexed.push(complete),
-                None => self.indexed = None,
-            }
-        }
-    }
-}
-
-impl FileSink for Indexing {
-    fn begin(&mut self, files: &[(&str, usize)]) -> bool {
-        self.indexed = (self.is_wanted)(files).then(Vec::new);
-        if self.indexed.is_some() {
-            self.text.clear();
-            self.names = files.iter().map(|(name, _)| (*name).to_owned()).collect();
-        }
-        self.chunks.begin(files)
-    }
-
-    fn take(&mut self, file: usize, bytes: &[u8]) {
-        self.chunks.take(file, bytes);
-        if self.indexed.is_some() {
-            self.advance(file);
-            self.text.extend_from_slice(bytes);
-        }
-    }
 }

@@ -25,7 +25,6 @@ use super::job::no_repository;
 use super::link::force_aside;
 use super::live::Live;
 use super::look_around::{dropped, foresee_backup, note_missed, restricted};
-use super::outline_file::OutlineFile;
 use super::prefetch::Prefetch;
 use super::{Job, Link, RepositorySource, Updates};
 use crate::progress::Amount;
@@ -41,7 +40,6 @@ const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 /// When `cancel` is cancelled, the operation ends at the next gap between two requests: waits and reads are
 /// abandoned at once, a transaction in flight is finished, the lock is released.
 pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &CancellationToken) -> Receipt {
-    let outline = job.repository.as_ref().and_then(RepositorySource::outline_file);
     let mut operation = job.operation;
     if let Some(plans) = &mut link.plans {
         operation = operation.remembering(std::mem::take(plans));
@@ -56,7 +54,6 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
         cancelled: Arc::default(),
         prefetch: None,
         expected_children: Arc::default(),
-        outline,
         desired: None,
         fetched: None,
         restricted: Vec::new(),
@@ -102,8 +99,6 @@ struct Driver<'a> {
     prefetch: Option<Prefetch>,
     /// The children that the files name, until the tree is read.
     expected_children: Arc<ExpectedChildren>,
-    /// The names of the deployed tree, unless the session knows them.
-    outline: Option<OutlineFile>,
     /// What the files desire.
     desired: Option<DesiredTree>,
     /// The commit to deploy; the files of earlier ones are read too.
@@ -184,7 +179,7 @@ impl Driver<'_> {
     async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
         let session = &self.link.session;
         Ok(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(self.link.read_cluster(depth).await?),
+            Request::ReadCluster(depth) => Answer::Cluster(zk::read_cluster(session, depth).await?),
             Request::Fetch { known, prefetch } => {
                 // What was read earlier may be older than what is fetched now.
                 self.prefetch = None;
@@ -264,14 +259,9 @@ impl Driver<'_> {
             false => Arc::default(),
         };
         let is_target = self.fetched.as_ref() == Some(&revision);
-        let expected = match is_target {
-            true => Arc::clone(&self.expected_children),
-            false => Arc::default(),
-        };
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         let known = git.idle().and_then(|source| source.known_tree(&revision, &rules));
-        let read =
-            move |source: &mut RepositorySource| source.read_desired(&revision, &rules, &progress, &expected);
+        let read = move |source: &mut RepositorySource| source.read_desired(&revision, &rules, &progress);
         let read = async {
             match known {
                 Some(known) => Ok(known),
@@ -296,10 +286,6 @@ impl Driver<'_> {
     fn read_ahead(&mut self, scope: Scope) {
         if !self.prefetch.as_ref().is_some_and(|read| read.is_of(&scope)) {
             let method = self.link.access.read_method;
-            if let Some(outline) = self.outline.clone().filter(|_| scope != Scope::default()) {
-                let expected = Arc::clone(&self.expected_children);
-                tokio::task::spawn_blocking(move || outline.add_to(&expected));
-            }
             self.prefetch = Prefetch::begin(&self.link.session, scope, method, &self.expected_children);
         }
     }
@@ -311,7 +297,6 @@ impl Driver<'_> {
                 // The last transaction has deleted them.
                 self.link.lock.candidates.clear();
                 receipt.restricted = std::mem::take(&mut self.restricted);
-                self.keep_deployed(receipt).await;
             }
             // Servers that were restored from a backup may bring a candidate back: it goes with its session.
             Outcome::LockHeld(ref held) if held.is_held_by(self.link.session.id()) => {
@@ -330,27 +315,6 @@ impl Driver<'_> {
             }
             _ => {}
         }
-    }
-
-    /// Leaves in the mirror what saves the next process time: without it, that only reads more.
-    async fn keep_deployed(&mut self, receipt: &Receipt) {
-        let (Some(outline), Some(desired), Some(git)) =
-            (self.outline.take(), self.desired.clone(), &mut self.git)
-        else {
-            return;
-        };
-        let has_other_names = receipt
-            .plan
-            .as_ref()
-            .is_some_and(|plan| plan.counts().set < plan.changes.len());
-        let keeping = git.ask(move |source| {
-            if has_other_names || !outline.exists() {
-                outline.keep(&desired);
-            }
-            source.keep_tree();
-            Ok(())
-        });
-        self.cancel.run_until_cancelled(keeping).await;
     }
 
     async fn stop_reading(&mut self) {

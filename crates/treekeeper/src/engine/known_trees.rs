@@ -9,7 +9,6 @@ use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Failure, KnownCommits};
 
 use super::commit_tree::CommitTree;
-use crate::git::LastingGits;
 
 /// Commits that are kept for one cluster: the newest and the deployed one.
 const COMMITS_MIN: usize = 2;
@@ -32,7 +31,6 @@ pub struct KnownTrees {
     readers: usize,
     /// Held while a commit is read, so that the other clusters wait for the result.
     pub(super) reading: Mutex<()>,
-    pub(super) gits: Arc<LastingGits>,
     surveys: Arc<Mutex<Vec<(KnownCommits, Revision, Survey)>>>,
 }
 
@@ -50,7 +48,6 @@ impl KnownTrees {
     pub fn beside(&self, readers: usize) -> KnownTrees {
         KnownTrees {
             readers,
-            gits: Arc::clone(&self.gits),
             surveys: Arc::clone(&self.surveys),
             ..KnownTrees::default()
         }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use treekeeper_core::exchange::Client;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
+use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
-use treekeeper_core::operation::{Depth, Scope};
+use treekeeper_core::operation::Scope;
 use treekeeper_core::plan::{Memory, TreeDigest};
 
 use super::live::{CacheClient, CacheRequest, Live};
@@ -76,19 +76,18 @@ impl Link {
 
     /// Makes the next operation read the entire tree if that was last done longer ago than this.
     pub fn rescan(&mut self, after: Duration) {
-        if let Live::Cached(caches) = &mut self.live {
-            caches.cluster.rescan(after);
-            if caches.tree.rescan(after) {
-                // It would keep the old tree in memory beside the new one.
-                self.plans.iter_mut().for_each(Memory::forget_live);
-            }
+        if let Live::Cached(cache) = &mut self.live
+            && cache.rescan(after)
+        {
+            // It would keep the old tree in memory beside the new one.
+            self.plans.iter_mut().for_each(Memory::forget_live);
         }
     }
 
     /// Hashes the tree that was compared last on another thread, so that the first sync of a session is as fast as the others.
-    pub fn hash_ahead(&mut self) {
-        if let Some(digest) = self.plans.as_mut().and_then(Memory::first_digest) {
-            force_aside(digest);
+    pub fn hash_ahead(&self) {
+        if let Some(desired) = self.plans.as_ref().and_then(Memory::desired) {
+            force_aside(TreeDigest::of(desired));
         }
     }
 
@@ -96,20 +95,8 @@ impl Link {
     pub fn zxid(&self) -> Option<Zxid> {
         match &self.live {
             Live::Read => None,
-            Live::Cached(caches) => caches.tree.zxid(),
+            Live::Cached(cache) => cache.zxid(),
             Live::Borrowed(_, zxid) => *zxid,
-        }
-    }
-
-    /// Returns what the cluster says of itself; a link that remembers asks only for what was written since.
-    ///
-    /// # Errors
-    /// See [`zk::read_cluster`].
-    pub async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
-        let is_held = !self.lock.candidates.is_empty();
-        match &mut self.live {
-            Live::Cached(caches) => caches.cluster.read(&self.session, depth, is_held).await,
-            Live::Read | Live::Borrowed(..) => zk::read_cluster(&self.session, depth).await,
         }
     }
 
@@ -144,7 +131,7 @@ impl Link {
         let expected = ExpectedChildren::default();
         desired.inspect(|desired| expected.complete(&desired.tree));
         match &mut self.live {
-            Live::Cached(caches) => caches.tree.observe(session, scope, method, &expected).await,
+            Live::Cached(cache) => cache.observe(session, scope, method, &expected).await,
             Live::Borrowed(cache, zxid) if self.lock.candidates.is_empty() => {
                 if let Some((tree, at)) = cache.ask(&self.access.session.connect, scope, desired).await {
                     *zxid = at;

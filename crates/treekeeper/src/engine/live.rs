@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use treekeeper_core::model::{DesiredTree, LiveTree, Zxid};
 use treekeeper_core::operation::Scope;
 
-use crate::zk::{KnownCluster, LiveCache};
+use crate::zk::LiveCache;
 
 /// Requests that wait for the owner of a cache.
 const WAITING_MAX: usize = 4;
@@ -19,17 +19,9 @@ const PATIENCE: Duration = Duration::from_secs(1);
 pub(super) enum Live {
     /// It is read each time.
     Read,
-    Cached(Box<Caches>),
+    Cached(Box<LiveCache>),
     /// With a transaction that the last tree includes.
     Borrowed(CacheClient, Option<Zxid>),
-}
-
-/// What a session has read, kept up to date by its watches.
-#[derive(Default)]
-pub(super) struct Caches {
-    pub tree: LiveCache,
-    /// The hosts and treekeeper's own nodes.
-    pub cluster: KnownCluster,
 }
 
 /// Asks whoever owns a link for what its watch cache holds.

@@ -25,32 +25,56 @@ pub fn mounted(
     files: &mut dyn Below,
     vault: &mut Vault,
 ) -> Result<Mounting, GitError> {
-    let refused = layer::refused(&declared);
+    let limits = &rules.layer_limits;
+    Ok(read_mounted(&declared, None, rules, files)?.and_then(|files| {
+        let sealed = |mut mount| vault.seal_mount(&mut mount, limits).map(|()| mount);
+        let mounts: Result<_, _> = declared.into_iter().zip(files).map(sealed).collect();
+        layer::mount(desired, mounts?, limits)
+    }))
+}
+
+/// Returns the files of each mount, or everything that is wrong with them; with `only`, just those entries.
+///
+/// # Errors
+/// Files that can't be listed or read.
+pub(super) fn read_mounted(
+    declared: &[Declared],
+    only: Option<Vec<Entry>>,
+    rules: &Rules,
+    files: &mut dyn Below,
+) -> Result<Result<Vec<Vec<MountedFile>>, Vec<Diagnostic>>, GitError> {
+    let refused = layer::refused(declared);
     if !refused.is_empty() {
         return Ok(Err(refused));
     }
     let from: Vec<&str> = declared.iter().map(|one| one.mount.from.as_str()).collect();
-    let entries = files.list(&from)?;
+    let mut entries = only.map_or_else(|| files.list(&from), Ok)?;
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
     let mut wrong = Vec::new();
     // The place of each file among the entries, and its path in the mount.
     let mut mounts = Vec::new();
     for one in declared {
-        let below = entries.iter().enumerate().filter_map(|(place, entry)| {
-            let path = within(&entry.name, one.mount.from.as_bytes())?;
+        let from = one.mount.from.as_bytes();
+        let prefix = if from == b"." { b"" } else { from };
+        let start = entries.partition_point(|entry| &entry.name[..] < prefix);
+        let near = (start..)
+            .zip(&entries[start..])
+            .take_while(|(_, entry)| entry.name.starts_with(prefix));
+        let below = near.filter_map(|(place, entry)| {
             let listed = Listed {
-                path,
+                path: within(&entry.name, from)?,
                 kind: kind(entry.kind),
                 bytes: entry.bytes.unwrap_or(0),
             };
             Some((place, listed))
         });
         let (places, listed): (Vec<usize>, Vec<Listed<'_>>) = below.unzip();
-        match layer::select(&one, &listed, &rules.layer_limits) {
+        match layer::select(one, &listed, &rules.layer_limits) {
             Err(found) => wrong.extend(found),
             Ok(chosen) => {
                 let name = |place: usize| String::from_utf8_lossy(listed[place].path).into_owned();
                 let chosen = chosen.into_iter().map(|place| (places[place], name(place)));
-                mounts.push((one, chosen.collect::<Vec<_>>()));
+                mounts.push(chosen.collect::<Vec<_>>());
             }
         }
     }
@@ -59,7 +83,7 @@ pub fn mounted(
     }
     let mut wanted: Vec<usize> = mounts
         .iter()
-        .flat_map(|(_, files)| files.iter().map(|(place, _)| *place))
+        .flat_map(|files| files.iter().map(|(place, _)| *place))
         .collect();
     wanted.sort_unstable();
     wanted.dedup();
@@ -75,13 +99,8 @@ pub fn mounted(
             .binary_search(&place)
             .map_or_else(|_| SharedBytes::default(), |at| data[at].clone()),
     };
-    let limits = &rules.layer_limits;
-    let sealed = |(one, files): (Declared, Vec<_>)| {
-        let mut mount = (one, files.into_iter().map(file).collect());
-        vault.seal_mount(&mut mount, limits).map(|()| mount)
-    };
-    let mounts: Result<_, _> = mounts.into_iter().map(sealed).collect();
-    Ok(mounts.and_then(|mounts| layer::mount(desired, mounts, limits)))
+    let of_mount = |files: Vec<_>| files.into_iter().map(file).collect();
+    Ok(Ok(mounts.into_iter().map(of_mount).collect()))
 }
 
 /// Returns the bytes of a file; none if it is not there.

@@ -1,104 +1,141 @@
-//! Reads a commit as a change to one that is known: only the files that `git diff-tree` names, and those that write to
-//! the same top-level znodes.
+//! Reads a commit as a change to a known one, or to none: only the files that differ are read and evaluated.
 //!
 //! Returns the tree that `commit_tree` would, or `None`, after which that reads everything: no error is reported here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::num::NonZero;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
 
-use treekeeper_core::layer::{self, Declared, Kind, Listed, MountedFile, Revised, Vault};
-use treekeeper_core::model::{DesiredTree, Layout};
+use treekeeper_core::layer::{Assembly, Declared, Edits, EvaluatedFile, MountEdit, Rules, Vault};
 use treekeeper_core::treefile::SourceFile;
 
 use super::commit_tree::{CommitTree, Listing, Reading};
-use super::mounts::within;
-use crate::git::{Changed, Entry, How, ReadLimits, is_settings_file};
+use super::mounts::{read_mounted, within};
+use super::settings::{RepositorySettings, settings_of};
+use crate::git::{Changed, Entry, How, OfCommit, is_settings_file};
+use crate::progress::{Amount, Progress};
 
-/// With more changed files, reading all of them is about as fast and needs less memory.
-const CHANGES_MAX: usize = 50_000;
-
-/// Tree files by their places in a listing.
-type Texts = BTreeMap<usize, SourceFile>;
+/// The most threads that evaluate files.
+const THREADS_MAX: usize = 8;
+/// Less text is not worth another thread.
+const THREAD_BYTES_MIN: usize = 128 << 10;
 
 impl Reading<'_> {
+    /// Returns the tree of the commit, as a change to the empty one.
+    pub fn first(&mut self, progress: &Progress) -> Option<CommitTree> {
+        let listed = self.mirror.list_files(self.revision, &self.limits).ok()?;
+        let entries = listed.files.clone();
+        let bytes: u64 = entries.iter().filter_map(|file| file.bytes).sum();
+        progress.begin("reading tree files (bytes)", Amount::Known(bytes as usize));
+        let texts = self.mirror.contents(self.revision, entries, &self.limits)?;
+        let (settings, texts) = texts
+            .into_iter()
+            .partition(|it| is_settings_file(it.name.as_bytes()));
+        let settings = settings_of(settings, self.revision)
+            .ok()?
+            .with_configured(self.rules);
+        let mut vault = self.decrypters.vault(&settings.encrypted);
+        let mut edits = Edits {
+            files: self.evaluate_each(texts, &mut vault, progress)?,
+            ..Edits::default()
+        };
+        if !settings.mounts.is_empty() {
+            let mut files = OfCommit::new(self.mirror, self.revision, &self.limits).in_directories();
+            let written = read_mounted(&settings.mounts, None, self.rules, &mut files)
+                .ok()?
+                .ok()?;
+            let edit = |written| MountEdit {
+                written,
+                removed: Vec::new(),
+            };
+            edits.mounts = written.into_iter().map(edit).enumerate().collect();
+        }
+        let assembly = Assembly::new(&settings.mounts).revised(edits, self.rules, vault)?;
+        let (listing, bytes) = (
+            Listing::new(listed, &settings.mounts),
+            bytes + self.mirror.take_bytes_below(),
+        );
+        self.finish(assembly, Arc::new(settings), listing, bytes, None)
+    }
+
     /// Returns the tree of the commit, given that of another one under the same rules, and what differs between them.
-    pub fn revise(&mut self, known: &CommitTree, changes: &[Changed]) -> Option<CommitTree> {
-        let (index, mounts) = (known.index.as_ref()?, &known.settings.mounts);
-        // Only reading everything shows where plaintext goes.
-        let vault = &mut known.settings.encrypted.is_empty().then(Vault::default)?;
-        if changes.len() > CHANGES_MAX || changes.iter().any(|it| is_settings_file(&it.entry.name)) {
+    pub fn revise(&mut self, known: &CommitTree, all_changes: &[Changed]) -> Option<CommitTree> {
+        let (assembly, settings) = (known.assembly.as_ref()?, &known.settings);
+        let changes = self.mirror.in_directory(all_changes);
+        if changes.iter().any(|it| is_settings_file(&it.entry.name)) {
             return None;
         }
-        let (mut listing, before) = self.listing(known, changes)?;
-        let mut bytes = known.bytes;
-        let texts = self.changed_texts(&mut listing, changes)?;
-        for (place, text) in &texts {
-            let old = before[*place].and_then(|before| known.listing.files[before].bytes);
-            bytes = bytes + text.bytes.len() as u64 - old.unwrap_or(0);
-        }
-        let mut revised = index.revise(&before, &texts)?;
-        let with_values = changes
+        let changed: BTreeSet<&str> = changes.iter().map(|it| it.entry.text()).collect();
+        let (listing, texts) =
+            self.changed_texts(known, &changes, &assembly.with_values(&changed).collect())?;
+        let mut vault = self.decrypters.vault(&settings.encrypted);
+        let files = self.evaluate_each(texts, &mut vault, &Progress::default())?;
+        let mounts = self.mount_edits(&settings.mounts, &changes)?;
+        let assembly = assembly.revised(
+            Edits {
+                changed,
+                files,
+                mounts,
+            },
+            self.rules,
+            vault,
+        )?;
+        // The sizes of replaced values and mounted files are not known, so they still count.
+        let bytes = known.bytes - known.listing.bytes() + listing.bytes() + self.mirror.take_bytes_below();
+        let has_schemas = !all_changes
             .iter()
-            .flat_map(|it| index.tops_with_value(it.entry.text()));
-        revised.tops.extend(with_values.cloned());
-        let mut desired = known.desired.clone();
-        for declared in mounts.iter().filter(|declared| has_changed(declared, changes)) {
-            match self.patch(&desired, declared, mounts, changes) {
-                Some((patched, written)) => (desired, bytes) = (patched, bytes + written),
-                None => drop(revised.tops.insert(top_of(declared).into())),
-            }
-            if bytes > self.limits.total_bytes_max {
-                return None;
-            }
-        }
-        let excerpts = self.excerpts(&revised, &listing, texts)?;
-        let mut part = self.evaluate(excerpts, vault).ok()?;
-        let again = mounts
-            .iter()
-            .filter(|declared| revised.tops.contains(top_of(declared)));
-        part.desired = self.mount(part.desired, again.cloned().collect(), vault).ok()?;
-        part.desired.follow(&desired);
-        let (index, desired) = revised.finish(desired, &part, self.rules)?;
-        bytes += self.mirror.take_bytes_below();
-        let tree = (bytes <= self.limits.total_bytes_max).then(|| CommitTree {
-            desired,
-            settings: Arc::clone(&known.settings),
+            .any(|it| known.checks.is_of_schema(it.entry.text()));
+        (bytes <= self.limits.total_bytes_max).then_some(())?;
+        self.finish(
+            assembly,
+            Arc::clone(settings),
             listing,
-            index: Some(index),
             bytes,
-            checks: Default::default(),
-            validated: Default::default(),
-        })?;
-        self.validated(tree, Some(known)).ok()
+            has_schemas.then_some(known),
+        )
     }
 
-    /// Returns these tree files.
-    fn texts(&mut self, listing: &Listing, places: BTreeSet<usize>) -> Option<Texts> {
-        let entries = places.iter().map(|place| Entry::clone(&listing.files[*place]));
-        let texts = self
-            .mirror
-            .contents(self.revision, entries.collect(), &self.limits)?;
-        Some(places.into_iter().zip(texts).collect())
+    /// Validates the tree; `passed` has the same rules and schemas.
+    fn finish(
+        &mut self,
+        assembly: Assembly,
+        settings: Arc<RepositorySettings>,
+        listing: Listing,
+        bytes: u64,
+        passed: Option<&CommitTree>,
+    ) -> Option<CommitTree> {
+        let checks = match passed {
+            Some(passed) => passed.checks.clone(),
+            None => self.checks(&settings).ok()?,
+        };
+        let (desired, passed) = (assembly.desired().clone(), passed.map(|it| &it.desired));
+        let is_valid = checks
+            .violations(&desired, passed, &self.rules.secret_names)
+            .is_empty();
+        is_valid.then(|| CommitTree {
+            validated: checks.validated(&desired),
+            desired,
+            settings,
+            listing,
+            assembly: Some(assembly),
+            bytes,
+            checks,
+        })
     }
 
-    /// Returns which tree files the commit has, and the place of each in the known commit.
-    fn listing(&self, known: &CommitTree, changes: &[Changed]) -> Option<(Listing, Vec<Option<usize>>)> {
-        let old = &known.listing;
-        if changes.iter().all(|changed| changed.how == How::Modified) {
-            return Some((old.clone(), (0..old.files.len()).map(Some).collect()));
+    /// Returns the commit's tree files, and the texts of those that have changed or are in `others`.
+    fn changed_texts(
+        &mut self,
+        known: &CommitTree,
+        changes: &[Changed],
+        others: &BTreeSet<&str>,
+    ) -> Option<(Listing, Vec<SourceFile>)> {
+        let mut listing = known.listing.clone();
+        if changes.iter().any(|changed| changed.how != How::Modified) {
+            let listed = self.mirror.list_files(self.revision, &self.limits).ok()?;
+            listing = Listing::new(listed, &known.settings.mounts);
         }
-        let listed = self.mirror.list_tree_files(self.revision, &self.limits).ok()?;
-        let new = Listing::new(listed, &known.settings.mounts);
-        let before = new
-            .files
-            .iter()
-            .map(|file| old.places.get(&file.name).copied())
-            .collect();
-        Some((new, before))
-    }
-
-    /// Returns the tree files that are new or changed, and notes their ids and sizes.
-    fn changed_texts(&mut self, listing: &mut Listing, changes: &[Changed]) -> Option<Texts> {
         let mut places = BTreeSet::new();
         for Changed { entry, .. } in changes {
             if let Some(place) = listing.places.get(&entry.name) {
@@ -106,90 +143,88 @@ impl Reading<'_> {
                 places.insert(*place);
             }
         }
-        let texts = self.texts(listing, places)?;
-        for (place, text) in &texts {
-            Arc::make_mut(&mut listing.files[*place]).bytes = Some(text.bytes.len() as u64);
+        places.extend(
+            others
+                .iter()
+                .filter_map(|name| listing.places.get(name.as_bytes())),
+        );
+        let entries = places.iter().map(|place| Entry::clone(&listing.files[*place]));
+        let texts = self
+            .mirror
+            .contents(self.revision, entries.collect(), &self.limits)?;
+        for (place, text) in places.into_iter().zip(&texts) {
+            Arc::make_mut(&mut listing.files[place]).bytes = Some(text.bytes.len() as u64);
         }
-        Some(texts)
+        Some((listing, texts))
     }
 
-    /// Returns what has to be evaluated: parts of the changed files, and of others that are read for it.
-    fn excerpts(
+    /// Returns the changed files of each mount that has any.
+    fn mount_edits(
         &mut self,
-        revised: &Revised,
-        listing: &Listing,
-        mut texts: Texts,
-    ) -> Option<Vec<SourceFile>> {
-        let mut others = revised.needed();
-        others.retain(|place| !texts.contains_key(place));
-        texts.append(&mut self.texts(listing, others)?);
-        texts
-            .into_iter()
-            .map(|(place, text)| revised.excerpt(place, text))
-            .collect()
-    }
-
-    /// Returns the tree with the changed files of one of `all` mounts, and their bytes; `None` if it must be mounted again.
-    fn patch(
-        &mut self,
-        desired: &DesiredTree,
-        declared: &Declared,
-        all: &[Declared],
+        mounts: &[Declared],
         changes: &[Changed],
-    ) -> Option<(DesiredTree, u64)> {
-        let (mount, limits) = (&declared.mount, &self.rules.layer_limits);
-        let (mut removed, mut paths, mut entries) = (Vec::new(), Vec::new(), Vec::new());
-        for Changed { entry, how } in changes {
-            let path = within(&entry.name, mount.from.as_bytes()).map(std::str::from_utf8);
-            match path.transpose().ok()?.filter(|path| !declared.skips(path)) {
-                None => {}
-                Some(path) if *how == How::Removed => removed.push(path.to_owned()),
-                Some(path) => {
-                    paths.push(path);
-                    entries.push(entry.is_file().then(|| entry.clone())?);
+    ) -> Option<BTreeMap<usize, MountEdit>> {
+        let (mut edits, mut with_files) = (BTreeMap::<_, MountEdit>::new(), BTreeSet::new());
+        let mut entries = BTreeMap::new();
+        for (place, declared) in mounts.iter().enumerate() {
+            for Changed { entry, how } in changes {
+                let path = within(&entry.name, declared.mount.from.as_bytes()).map(String::from_utf8_lossy);
+                let Some(path) = path.filter(|path| !declared.skips(path)) else {
+                    continue;
+                };
+                let removed = &mut edits.entry(place).or_default().removed;
+                removed.extend((*how != How::Added).then(|| path.into_owned()));
+                if *how != How::Removed {
+                    with_files.insert(place);
+                    entries.insert(&entry.name, entry.clone());
                 }
             }
         }
-        if removed.is_empty() && paths.is_empty() {
-            return Some((desired.clone(), 0));
+        let mut entries: Vec<Entry> = entries.into_values().collect();
+        self.mirror.add_sizes(&mut entries).ok()?;
+        let declared: Vec<Declared> = with_files.iter().map(|place| mounts[*place].clone()).collect();
+        let mut files = OfCommit::new(self.mirror, self.revision, &self.limits);
+        let written = read_mounted(&declared, Some(entries), self.rules, &mut files)
+            .ok()?
+            .ok()?;
+        for (place, written) in with_files.into_iter().zip(written) {
+            edits.get_mut(&place)?.written = written;
         }
-        let overlaps = |it: &&Declared| it.mount.at.is_within(&mount.at) || mount.at.is_within(&it.mount.at);
-        if mount.layout != Layout::Files || all.iter().filter(overlaps).count() > 1 {
-            return None;
-        }
-        let of_znodes = ReadLimits {
-            file_bytes_max: limits.node_data_bytes as u64,
-            ..self.limits.clone()
-        };
-        let files = self.mirror.contents(self.revision, entries, &of_znodes)?;
-        let (mut written, mut total) = (Vec::new(), 0);
-        for (path, file) in paths.into_iter().zip(files) {
-            let listed = Listed {
-                path: path.as_bytes(),
-                kind: Kind::File,
-                bytes: file.bytes.len() as u64,
-            };
-            layer::select(declared, &[listed], limits).ok()?;
-            total += listed.bytes;
-            written.push(MountedFile {
-                path: path.to_owned(),
-                data: file.bytes.into(),
-            });
-        }
-        Some((
-            layer::patch(desired.clone(), declared, &removed, written, limits)?,
-            total,
-        ))
+        Some(edits)
     }
-}
 
-fn has_changed(declared: &Declared, changes: &[Changed]) -> bool {
-    let from = declared.mount.from.as_bytes();
-    changes
-        .iter()
-        .any(|changed| within(&changed.entry.name, from).is_some())
-}
-
-fn top_of(declared: &Declared) -> &str {
-    declared.mount.at.names().next().unwrap_or_default()
+    /// Evaluates tree files, with the files that their values name, on all processors.
+    fn evaluate_each(
+        &mut self,
+        texts: Vec<SourceFile>,
+        vault: &mut Vault,
+        progress: &Progress,
+    ) -> Option<Vec<EvaluatedFile>> {
+        let with_values = self.with_values(&texts, vault).ok()?;
+        let rules: &Rules = with_values.as_ref().unwrap_or(self.rules);
+        let bytes: usize = texts.iter().map(|text| text.bytes.len()).sum();
+        let processors = thread::available_parallelism().map_or(1, NonZero::get);
+        let threads = processors
+            .min(THREADS_MAX)
+            .min(texts.len())
+            .min(bytes / THREAD_BYTES_MIN);
+        let waiting = Mutex::new(texts.into_iter());
+        let work = || -> Option<Vec<_>> {
+            let texts = std::iter::from_fn(|| waiting.lock().unwrap_or_else(PoisonError::into_inner).next());
+            let texts = texts.inspect(|text| progress.advance(text.bytes.len()));
+            texts.map(|text| EvaluatedFile::of(&text, rules)).collect()
+        };
+        thread::scope(|scope| {
+            let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
+            let mut all = work()?;
+            for other in others {
+                all.extend(
+                    other
+                        .join()
+                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
+                );
+            }
+            Some(all)
+        })
+    }
 }

@@ -22,7 +22,6 @@ use treekeeper_core::treefile::SourceFile;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};
 use super::validate_keys::{self, RuleKeys};
-use crate::git::{FileSink, is_settings_file};
 
 /// The size limit of the file, in bytes.
 const BYTES_MAX: usize = 4 << 20;
@@ -55,55 +54,6 @@ impl RepositorySettings {
             .with(&rules.ownership)
             .with(&Ownership::new(ignored.collect()));
         self
-    }
-}
-
-/// Separates the settings files from the files that git prints, and passes the others on.
-pub struct SettingsApart<'a> {
-    others: &'a mut dyn FileSink,
-    /// The settings, each with its index among the files.
-    settings: Vec<(usize, SourceFile)>,
-}
-
-impl<'a> SettingsApart<'a> {
-    /// Returns a sink that passes everything but the settings to `others`.
-    pub fn new(others: &'a mut dyn FileSink) -> SettingsApart<'a> {
-        SettingsApart {
-            others,
-            settings: Vec::new(),
-        }
-    }
-
-    /// Returns the settings files, one of each directory at most.
-    pub fn into_settings(self) -> Vec<SourceFile> {
-        self.settings.into_iter().map(|(_, file)| file).collect()
-    }
-}
-
-impl FileSink for SettingsApart<'_> {
-    fn begin(&mut self, files: &[(&str, usize)]) -> bool {
-        self.settings.clear();
-        let mut others = Vec::with_capacity(files.len());
-        for (place, (name, bytes)) in files.iter().enumerate() {
-            if is_settings_file(name.as_bytes()) {
-                let file = SourceFile {
-                    name: (*name).to_owned(),
-                    bytes: Vec::with_capacity(*bytes),
-                };
-                self.settings.push((place, file));
-            } else {
-                others.push((*name, *bytes));
-            }
-        }
-        self.others.begin(&others)
-    }
-
-    fn take(&mut self, file: usize, bytes: &[u8]) {
-        let before = self.settings.partition_point(|(place, _)| *place < file);
-        match self.settings.get_mut(before) {
-            Some((place, settings)) if *place == file => settings.bytes.extend_from_slice(bytes),
-            _ => self.others.take(file - before, bytes),
-        }
     }
 }
 

@@ -5,23 +5,19 @@ use std::time::Duration;
 
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{Declared, Rules, Vault};
-use treekeeper_core::model::{DesiredTree, Ownership, Revision};
+use treekeeper_core::model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
-use super::chunks::ChunkReader;
-use super::commit_tree::{CommitTree, Indexing, NoTree, Reading, complete_files};
+use super::commit_tree::{NoTree, Reading, complete_files};
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
-use super::kept_tree::{KeptTree, is_worth_keeping};
 use super::known_trees::{KnownCommit, KnownTrees};
 use super::mounts::{content, mounted};
-use super::outline_file::OutlineFile;
 use super::settings::RepositorySettings;
 use crate::git::{Ahead, Blamed, Described, Entry, GitOptions, Halt, Mirror, OfCommit, ReadLimits};
 use crate::progress::Progress;
-use crate::zk::ExpectedChildren;
 
 /// How long a read-only command waits for the remote.
 const LOOK_FETCH_MAX: Duration = Duration::from_secs(10);
@@ -42,8 +38,6 @@ pub struct RepositorySource {
     known: Option<Arc<KnownTrees>>,
     /// A commit that is no longer kept there: it is freed after the operation.
     displaced: Option<Arc<KnownCommit>>,
-    /// What [`RepositorySource::keep_tree`] writes, and where.
-    unkept: Option<(KeptTree, Revision, CommitTree)>,
 }
 
 impl RepositorySource {
@@ -60,7 +54,6 @@ impl RepositorySource {
             related: None,
             known: None,
             displaced: None,
-            unkept: None,
         }
     }
 
@@ -79,13 +72,6 @@ impl RepositorySource {
     /// Returns the programs that it decrypts files with.
     pub fn decrypters(&self) -> &Decrypters {
         &self.decrypters
-    }
-
-    /// Returns where the names of the deployed tree are kept, unless the tree is kept in memory.
-    pub(super) fn outline_file(&self) -> Option<OutlineFile> {
-        self.known
-            .is_none()
-            .then(|| OutlineFile::of(&self.options.mirror))
     }
 
     /// Returns the handle that stops git.
@@ -187,13 +173,7 @@ impl RepositorySource {
     pub(super) fn mirror(&mut self) -> Result<&mut Mirror, Failure> {
         Ok(match &mut self.mirror {
             Some(mirror) => mirror,
-            none => {
-                let mirror = Mirror::open(self.options.clone()).map_err(failure)?;
-                none.insert(match &self.known {
-                    Some(known) => mirror.asking(Arc::clone(&known.gits)),
-                    None => mirror,
-                })
-            }
+            none => none.insert(Mirror::open(self.options.clone()).map_err(failure)?),
         })
     }
 
@@ -221,16 +201,13 @@ impl RepositorySource {
 
     /// Returns what the tree files at `revision` desire, with their names, or what is wrong with them.
     ///
-    /// The children that the files name are added to `expected` as they are read.
-    ///
     /// # Errors
     /// See [`RepositorySource::read`].
     pub fn read_desired(
         &mut self,
         revision: &Revision,
         rules: &Arc<Rules>,
-        progress: &Arc<Progress>,
-        expected: &Arc<ExpectedChildren>,
+        progress: &Progress,
     ) -> Result<Answer, Failure> {
         let shared = self
             .known
@@ -240,70 +217,42 @@ impl RepositorySource {
         if let Some(known) = self.known_tree(revision, rules) {
             return Ok(known);
         }
-        let chunks = || ChunkReader::new(Arc::clone(rules), Arc::clone(progress), Arc::clone(expected));
-        let read = match self.known.clone() {
-            Some(known) => self.read_after(&known, revision, rules, chunks),
-            None => self.read_once(revision, rules, chunks),
-        };
-        match read {
-            Ok(answer) => Ok(answer),
-            Err(NoTree::Invalid(diagnostics)) => Ok(Answer::Invalid(diagnostics)),
-            Err(NoTree::Failed(failure)) => Err(failure),
-        }
-    }
-
-    /// Reads a commit as a change to one in memory, if that is possible, and keeps it there.
-    fn read_after(
-        &mut self,
-        known: &KnownTrees,
-        revision: &Revision,
-        rules: &Arc<Rules>,
-        chunks: impl FnOnce() -> ChunkReader,
-    ) -> Result<Answer, NoTree> {
-        let nearest = known.nearest(revision, &self.options.path, rules);
+        let path = self.options.path.clone();
+        let nearest = self
+            .known
+            .as_ref()
+            .and_then(|known| known.nearest(revision, &path, rules));
         let mut reading = self.reading(revision, rules)?;
-        let revised = nearest.as_ref().and_then(|old| {
+        let revised = nearest.and_then(|old| {
             let changes = reading.mirror.changes(&old.revision, revision)?;
             reading.revise(&old.tree, &changes)
         });
-        let tree = match revised {
-            Some(tree) => tree,
-            None => {
-                let mut tree = reading.all(Indexing::new(chunks(), |_| true))?;
-                nearest.inspect(|old| tree.desired.follow(&old.tree.desired));
-                tree
-            }
+        let revised = revised.or_else(|| reading.first(progress));
+        let tree = match revised.map_or_else(|| reading.plainly(), Ok) {
+            Ok(tree) => tree,
+            Err(no_tree) => return no_tree.answer(),
         };
         let answer = tree.answer();
-        if !tree.desired.is_decrypted() {
-            // The key may be back for the next attempt.
-            return Ok(answer);
+        // Without plaintext it is not kept: the key may be back for the next attempt.
+        if let Some(known) = self.known.as_ref().filter(|_| tree.desired.is_decrypted()) {
+            let (revision, rules) = (revision.clone(), Arc::clone(rules));
+            self.displaced = known.keep(KnownCommit {
+                revision,
+                path,
+                rules,
+                tree,
+            });
         }
-        self.displaced = known.keep(KnownCommit {
-            revision: revision.clone(),
-            path: self.options.path.clone(),
-            rules: Arc::clone(rules),
-            tree,
-        });
         Ok(answer)
     }
 
-    /// Reads a commit as a change to the one that is kept in the mirror, if that pays.
-    fn read_once(
-        &mut self,
-        revision: &Revision,
-        rules: &Rules,
-        chunks: impl FnOnce() -> ChunkReader,
-    ) -> Result<Answer, NoTree> {
-        let kept = KeptTree::of(&self.options.mirror, &self.options.path, rules);
-        let mut reading = self.reading(revision, rules)?;
-        if let Some(tree) = kept.revised(&mut reading) {
-            return Ok(tree.answer());
-        }
-        let tree = reading.all(Indexing::new(chunks(), is_worth_keeping))?;
-        let answer = tree.answer();
-        self.unkept.get_or_insert((kept, revision.clone(), tree));
-        Ok(answer)
+    /// Returns the same by the plain reading alone, which is the reference for the incremental one.
+    ///
+    /// # Errors
+    /// See [`RepositorySource::read`].
+    pub fn read_plainly(&mut self, revision: &Revision, rules: &Rules) -> Result<Answer, Failure> {
+        let read = self.reading(revision, rules)?.plainly();
+        read.map_or_else(NoTree::answer, |tree| Ok(tree.answer()))
     }
 
     fn reading<'a>(&'a mut self, revision: &'a Revision, rules: &'a Rules) -> Result<Reading<'a>, Failure> {
@@ -314,13 +263,6 @@ impl RepositorySource {
             revision,
             rules,
         })
-    }
-
-    /// Keeps the first tree for which all files were read in the mirror, for later processes, if that pays.
-    pub fn keep_tree(&mut self) {
-        if let Some((kept, revision, tree)) = self.unkept.take() {
-            kept.keep(revision, &tree);
-        }
     }
 
     /// Returns what a commit desires, if it was read before: git is not asked.
@@ -344,17 +286,23 @@ impl RepositorySource {
         nearest.filter(|known| known.revision == *revision)
     }
 
-    /// Returns only the tree files that write to these top-level znodes, if the commit was read before.
-    pub fn writers<'t>(
+    /// Returns only the tree files that define these znodes, if the commit was read before.
+    pub fn writers(
         &mut self,
         revision: &Revision,
         rules: &Rules,
-        tops: impl Iterator<Item = &'t str>,
+        paths: &[&ZnodePath],
     ) -> Option<Vec<SourceFile>> {
         let (known, limits) = (self.known_commit(revision, rules)?, self.limits.clone());
-        let places = known.tree.index.as_ref()?.writers(tops).into_iter();
-        let entries = places.map(|place| Entry::clone(&known.tree.listing.files[place]));
-        self.mirror().ok()?.contents(revision, entries.collect(), &limits)
+        let (names, listing) = (known.tree.assembly.as_ref()?.writers(paths), &known.tree.listing);
+        let entries = names.map(|name| {
+            Some(Entry::clone(
+                &listing.files[*listing.places.get(name.as_bytes())?],
+            ))
+        });
+        self.mirror()
+            .ok()?
+            .contents(revision, entries.collect::<Option<_>>()?, &limits)
     }
 
     /// Returns the rules with the files that values of these tree files of a commit name, if any are named.
@@ -402,12 +350,10 @@ impl RepositorySource {
         if mirror.resolve(Some(revision.as_str())).is_err() {
             return Ok(None);
         }
-        Ok(
-            match self.read_desired(revision, rules, &Arc::default(), &Arc::default())? {
-                Answer::Desired { desired, .. } => Some(*desired),
-                _ => None,
-            },
-        )
+        Ok(match self.read_desired(revision, rules, &Progress::default())? {
+            Answer::Desired { desired, .. } => Some(*desired),
+            _ => None,
+        })
     }
 
     /// Returns how far the branch is ahead of `deployed`, by what the remote said last.

@@ -5,29 +5,23 @@
 use std::sync::Arc;
 
 use treekeeper_core::layer::validation::{Checks, Sources};
+use treekeeper_core::model::DesiredTree;
 use treekeeper_core::treefile::SourceFile;
 
-use super::commit_tree::{CommitTree, NoTree, Reading, complete_files};
+use super::commit_tree::{NoTree, Reading, complete_files};
 use super::git_failure::failure;
 use super::mounts::read_data;
+use super::settings::RepositorySettings;
 use crate::git::{Below, GitError, OfCommit};
 
 /// The size limit of one file of a schema.
 const SCHEMA_BYTES_MAX: u64 = 4 << 20;
 
 impl Reading<'_> {
-    /// Returns the tree if it passes its rules; `known` has the same settings, and has passed.
-    pub fn validated(
-        &mut self,
-        mut tree: CommitTree,
-        known: Option<&CommitTree>,
-    ) -> Result<CommitTree, NoTree> {
-        if tree.settings.validate.is_empty() {
-            return Ok(tree);
-        }
+    /// Returns the rules with their schemas.
+    pub fn checks(&mut self, settings: &RepositorySettings) -> Result<Checks, NoTree> {
         let directory = self.mirror.directory();
-        let rules = tree
-            .settings
+        let rules = settings
             .validate
             .iter()
             .map(|rule| rule.clone().below(&directory));
@@ -42,29 +36,29 @@ impl Reading<'_> {
         if let Some(error) = failed {
             return Err(failure(error).into());
         }
-        let checks = checks.map_err(NoTree::Invalid)?;
-        let passed = known.filter(|known| checks.has_schemas_of(&known.checks));
-        let passed = passed.map(|known| &known.desired);
-        let findings = checks.violations(&tree.desired, passed, &self.rules.secret_names);
+        Ok(checks?)
+    }
+
+    /// Reports where the files of a tree break its rules.
+    pub fn validate(
+        &mut self,
+        desired: &DesiredTree,
+        settings: &RepositorySettings,
+        checks: &Checks,
+    ) -> Result<(), NoTree> {
+        let findings = checks.violations(desired, None, &self.rules.secret_names);
         if findings.is_empty() {
-            (tree.validated, tree.checks) = (checks.validated(&tree.desired), checks);
-            return Ok(tree);
-        }
-        if known.is_some() {
-            // Reading all files reports it.
-            return Err(NoTree::Invalid(Vec::new()));
+            return Ok(());
         }
         let (tree_files, _) = complete_files(self.mirror, self.revision, &self.limits)?;
         let mut files = OfCommit::new(self.mirror, self.revision, &self.limits);
         let sources = Sources {
             tree_files: tree_files.into_iter().map(Arc::new).collect(),
-            mounts: &tree.settings.mounts,
+            mounts: &settings.mounts,
             rules: self.rules,
             read: &mut |path| regular_file(path, u64::MAX, &mut files).ok()?.ok(),
         };
-        let diagnostics = sources.diagnostics(findings);
-        self.mirror.take_bytes_below();
-        Err(NoTree::Invalid(diagnostics))
+        Err(sources.diagnostics(findings).into())
     }
 }
 

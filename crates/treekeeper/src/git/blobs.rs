@@ -44,7 +44,7 @@ impl Mirror {
     }
 
     /// Notes the sizes of files that lack one.
-    pub(super) fn add_sizes(&self, entries: &mut [Entry]) -> Result<(), GitError> {
+    pub fn add_sizes(&self, entries: &mut [Entry]) -> Result<(), GitError> {
         let lacks_size = |entry: &&mut Entry| entry.is_file() && entry.bytes.is_none();
         let mut lacking: Vec<_> = entries.iter_mut().filter(lacks_size).collect();
         if lacking.is_empty() {
@@ -66,11 +66,6 @@ impl Mirror {
 
     /// Passes on the blobs of these files as git prints them.
     fn print_blobs(&self, files: &[&Entry], sink: &mut dyn FileSink) -> Result<(), GitError> {
-        if let Some(blobs) = self.few_blobs(files) {
-            let filled = blobs.iter().enumerate().filter(|(_, blob)| !blob.is_empty());
-            filled.for_each(|(file, blob)| sink.take(file, blob));
-            return Ok(());
-        }
         let total: u64 = files
             .iter()
             .map(|entry| entry.bytes.unwrap_or(0) + FRAME_BYTES_MAX)

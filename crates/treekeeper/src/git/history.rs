@@ -108,11 +108,10 @@ impl Mirror {
         root: Option<&Revision>,
     ) -> Result<(Revision, Option<Relation>), GitError> {
         let needed: Vec<&Revision> = deployed.into_iter().chain([revision]).collect();
-        let is_next = self.comparing(deployed, revision, |mirror| {
-            mirror.place.note_needed(&needed);
-            deployed.is_some_and(|deployed| mirror.is_next(deployed, revision))
-        });
-        if let Some(root) = root.filter(|_| is_next) {
+        self.place.note_needed(&needed);
+        if let Some((deployed, root)) = deployed.zip(root)
+            && self.is_next(deployed, revision)
+        {
             return Ok((root.clone(), Some(Relation::Forward)));
         }
         let (root, relation, entries) = self.repairing(|mirror| {
@@ -132,6 +131,21 @@ impl Mirror {
         })?;
         self.entries = entries.map(|entries| (revision.clone(), entries));
         Ok((root, relation))
+    }
+
+    /// Returns whether a few commits with one parent each lead from `descendant` to `ancestor`: then they have the same
+    /// root, and the whole history need not be walked.
+    fn is_next(&self, ancestor: &Revision, descendant: &Revision) -> bool {
+        let range = format!("{ancestor}..{descendant}");
+        let output = self.git(
+            ["rev-list", "--parents", "--max-count=64", &range, "--"],
+            Input::Empty,
+        );
+        let output = String::from_utf8(output.unwrap_or_default()).unwrap_or_default();
+        let last = output.lines().try_fold(descendant.as_str(), |commit, line| {
+            line.strip_prefix(commit)?.strip_prefix(' ')
+        });
+        last == Some(ancestor.as_str())
     }
 
     fn root(&self, revision: &Revision) -> Result<Revision, GitError> {

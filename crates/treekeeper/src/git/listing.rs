@@ -38,7 +38,7 @@ impl Entry {
 /// Anything but a directory that differs between two commits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changed {
-    /// What is there now, without a size, named from the directory of the tree files on.
+    /// What is there now, without a size.
     pub entry: Entry,
     pub how: How,
 }
@@ -130,26 +130,6 @@ pub(super) fn kind_of(mode: &str) -> EntryKind {
         "040000" | "40000" => EntryKind::Directory,
         _ => EntryKind::Special,
     }
-}
-
-/// Parses a tree object, `MODE NAME`, NUL and the bytes of the id for each entry; it knows no sizes.
-pub(super) fn parse_tree(mut tree: &[u8], id_bytes: usize) -> Option<Vec<Entry>> {
-    let mut entries = Vec::new();
-    while !tree.is_empty() {
-        let end = tree.iter().position(|byte| *byte == 0)?;
-        let (entry, rest) = (&tree[..end], &tree[end + 1..]);
-        let space = entry.iter().position(|byte| *byte == b' ')?;
-        let (id, rest) = rest.split_at_checked(id_bytes)?;
-        entries.push(Entry {
-            kind: kind_of(std::str::from_utf8(&entry[..space]).ok()?),
-            id: ObjectId::of(id),
-            bytes: None,
-            kept: None,
-            name: entry[space + 1..].to_vec(),
-        });
-        tree = rest;
-    }
-    Some(entries)
 }
 
 #[cfg(test)]

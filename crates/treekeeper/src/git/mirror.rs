@@ -5,14 +5,12 @@
 use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Instant;
 
 use treekeeper_core::model::Revision;
 
 use super::error::GitError;
-use super::lasting::LastingGits;
-use super::listing::{Changed, Entry, checked_directories};
+use super::listing::{Entry, checked_directories};
 use super::options::GitOptions;
 use super::place::{Hold, Lock, Place};
 use super::process::{Finished, Input, Invocation, Reach, Runner};
@@ -38,8 +36,6 @@ pub struct Mirror {
     /// The directories of the tree files, named from there on.
     pub(super) layers: Vec<Vec<String>>,
     pub(super) runner: Runner,
-    /// Gits that stay, where operations follow each other.
-    pub(super) lasting: Option<Arc<LastingGits>>,
     /// Bytes of mounted files and of values that were read.
     pub(super) bytes_below: u64,
     fetched: Option<Fetched>,
@@ -47,8 +43,6 @@ pub struct Mirror {
     pub(super) looked: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
     pub(super) entries: Option<(Revision, Vec<Entry>)>,
-    /// What differs between two commits, the older one first, cached likewise.
-    pub(super) compared: Option<(Revision, Revision, Vec<Changed>)>,
     /// Whether the mirror was already recreated because of damage: that is done once.
     renewed: bool,
     /// Whether it is decided how ssh is started.
@@ -87,23 +81,13 @@ impl Mirror {
             directory,
             layers,
             runner,
-            lasting: None,
             bytes_below: 0,
             fetched: None,
             looked: None,
             entries: None,
-            compared: None,
             renewed: false,
             ssh_configured: false,
         })
-    }
-
-    /// Makes it ask `lasting` for what is small.
-    pub fn asking(self, lasting: Arc<LastingGits>) -> Mirror {
-        Mirror {
-            lasting: Some(lasting),
-            ..self
-        }
     }
 
     /// Makes the mirror match the remote repository, with the configured retries.
@@ -218,12 +202,6 @@ impl Mirror {
     ///
     /// Names must be checked or come from git.
     pub(super) fn commits(&self, names: &[&str]) -> Result<Vec<Option<Revision>>, GitError> {
-        if let [name] = names
-            && let Some(id) = Revision::parse(name)
-            && self.object(name).is_some_and(|object| object.kind == "commit")
-        {
-            return Ok(vec![Some(id)]);
-        }
         let input: String = names.iter().map(|name| format!("{name}^{{commit}}\n")).collect();
         let output = self.git(["cat-file", "--batch-check"], Input::Bytes(input.into_bytes()))?;
         let lines: Vec<&str> = output

@@ -34,8 +34,6 @@ pub(super) struct Pipes {
     /// The child's input; `reported` bytes of it are written.
     input: Vec<u8>,
     reported: usize,
-    /// Whether more input may come once all is written.
-    is_lasting: bool,
     buffer: Vec<u8>,
 }
 
@@ -51,7 +49,6 @@ impl Pipes {
             stderr: child.stderr.take(),
             input,
             reported: 0,
-            is_lasting: false,
             buffer: vec![0; BUFFER_BYTES],
         };
         #[cfg(target_os = "linux")]
@@ -73,19 +70,6 @@ impl Pipes {
             .iter()
             .try_for_each(|pipe| ioctl_fionbio(pipe, true))?;
         Ok(pipes)
-    }
-
-    /// Keeps the child's input open, for [`Pipes::send`]; to be called before anything is written.
-    pub(super) fn lasting(self) -> Pipes {
-        Pipes {
-            is_lasting: true,
-            ..self
-        }
-    }
-
-    /// Gives the child more to read, once it has answered what it got before.
-    pub(super) fn send(&mut self, input: Vec<u8>) {
-        (self.input, self.reported) = (input, 0);
     }
 
     /// Returns whether the child can print nothing more.
@@ -151,7 +135,7 @@ impl Pipes {
             // A child that stops reading has failed, and its status says so.
             Err(_) => self.reported = self.input.len(),
         }
-        if self.reported == self.input.len() && !self.is_lasting {
+        if self.reported == self.input.len() {
             self.stdin = None;
         }
     }

@@ -26,6 +26,8 @@ const MARKER_TEXT: &str = "A bare git mirror made by treekeeper. It may be delet
 const CONFIG: &str = "[core]\n\trepositoryformatversion = 0\n\tfilemode = true\n\tbare = true\n";
 const CONFIG_SHA256: &str = "[core]\n\trepositoryformatversion = 1\n\tfilemode = true\n\tbare = true\n\
                              [extensions]\n\tobjectformat = sha256\n";
+/// Caches that earlier releases kept in the mirror.
+const OBSOLETE: [&str; 2] = ["treekeeper-outline", "treekeeper-tree"];
 /// The pause between two attempts to lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 /// How long a git whose treekeeper was killed may go on before it is ended by whoever waits for the lock.
@@ -162,7 +164,8 @@ impl Place {
         found.map(|name| format!("it has a file {name}"))
     }
 
-    /// Removes what a killed treekeeper or git left: partial and old mirrors, lock files and partial packs.
+    /// Removes what a killed treekeeper or git left: partial and old mirrors, lock files and partial packs; and the
+    /// caches of earlier releases.
     ///
     /// Only under the exclusive lock, when no git runs here.
     pub(crate) fn sweep(&self) -> Result<(), GitError> {
@@ -177,7 +180,9 @@ impl Place {
                 name.ends_with(".lock")
             });
             let copies = format!("{KEPT_BLOBS}.");
-            remove_files(&self.mirror, 0, &|name| name.starts_with(&copies));
+            remove_files(&self.mirror, 0, &|name| {
+                name.starts_with(&copies) || OBSOLETE.iter().any(|it| name.starts_with(it))
+            });
             remove_files(&self.mirror.join("objects"), 1, &|name| {
                 name.starts_with("tmp_") || name.starts_with(".tmp-")
             });

@@ -203,18 +203,9 @@ impl Runner {
         }
     }
 
-    /// Starts a git that ends when its standard input does; its time is not limited.
-    pub(super) fn start(&self, invocation: &Invocation) -> std::io::Result<Child> {
-        self.command(invocation).stdin(Stdio::piped()).spawn()
-    }
-
     /// Makes git follow redirects from now on; returns false if it does already.
     pub(super) fn follow_redirects(&self) -> bool {
         self.is_redirected.set(()).is_ok()
-    }
-
-    pub(super) fn is_halted(&self) -> bool {
-        self.halt.is_halted()
     }
 
     /// Returns a shell that sets the limits and execs git: setting them otherwise would need unsafe code.

@@ -3,7 +3,6 @@
 //! Never a work tree, never a symlink: an entry's mode is checked before any byte is read, and every blob is
 //! read once and its id checked. What the files mean is decided in `treekeeper-core`.
 
-use std::cell::RefCell;
 use std::time::Instant;
 
 use treekeeper_core::model::{Layers, Revision};
@@ -37,34 +36,25 @@ impl Mirror {
     ///
     /// Reads all or nothing. A missing directory is an error, never an empty list.
     pub fn read(&mut self, revision: &Revision, limits: &ReadLimits) -> Result<Vec<SourceFile>, GitError> {
-        let mut whole = WholeFiles::default();
-        self.read_into(revision, limits, &mut whole)?;
-        Ok(whole.0)
-    }
-
-    /// Streams the same files to `sink`. They are verified only once this returns successfully.
-    pub fn read_into(
-        &mut self,
-        revision: &Revision,
-        limits: &ReadLimits,
-        sink: &mut dyn FileSink,
-    ) -> Result<TreeFiles, GitError> {
-        let sink = RefCell::new(sink);
         self.repairing(|mirror| {
-            let listed = mirror.list_tree_files(revision, limits)?;
-            let mut files = listed.files.clone();
+            let mut files = mirror.list_tree_files(revision, limits)?.files;
             let mut kept = match files.len() >= FILES_MIN {
                 true => KeptBlobs::open(mirror.place.mirror()),
                 false => KeptBlobs::unread(mirror.place.mirror()),
             };
             kept.find_all(&mut files);
-            mirror.blobs(&files, &kept, &mut **sink.borrow_mut())?;
-            Ok(listed)
+            let mut whole = WholeFiles::default();
+            mirror.blobs(&files, &kept, &mut whole)?;
+            Ok(whole.0)
         })
     }
 
     /// Lists the same files, and checks their kinds and sizes.
-    pub fn list_tree_files(&self, revision: &Revision, limits: &ReadLimits) -> Result<TreeFiles, GitError> {
+    pub fn list_files(&mut self, revision: &Revision, limits: &ReadLimits) -> Result<TreeFiles, GitError> {
+        self.repairing(|mirror| mirror.list_tree_files(revision, limits))
+    }
+
+    fn list_tree_files(&self, revision: &Revision, limits: &ReadLimits) -> Result<TreeFiles, GitError> {
         let entries = match self.known_entries(revision) {
             Some(entries) => entries,
             None => self.tree_entries(revision)?,
@@ -147,9 +137,6 @@ impl Mirror {
 
     /// Returns the entries of one tree.
     fn list(&self, tree: &str, sizes: Sizes) -> Result<Vec<Entry>, GitError> {
-        if let Some(entries) = self.listed(tree, sizes) {
-            return Ok(entries);
-        }
         let long = (sizes == Sizes::Wanted).then_some("-l");
         let arguments = ["ls-tree", "-z", "--full-tree"]
             .into_iter()

@@ -16,24 +16,16 @@ use super::{Session, ZkError};
 /// # Errors
 /// NoAuth on one of them, a missing chroot, a lost session, the request deadline.
 pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterReading, ZkError> {
-    let reading = session.run(&mut reading(session, depth)).await?;
-    Ok(with_listed(session, reading))
-}
-
-/// Returns the exchange that reads the cluster where the configuration says.
-pub(super) fn reading(session: &Session, depth: Depth) -> ReadCluster {
     let (hosts, insists) = &session.hosts;
-    ReadCluster::new(depth).at(hosts.as_ref(), *insists)
-}
-
-/// Adds the hosts that the configuration lists.
-pub(super) fn with_listed(session: &Session, mut reading: ClusterReading) -> ClusterReading {
+    let mut reading = session
+        .run(&mut ReadCluster::new(depth).at(hosts.as_ref(), *insists))
+        .await?;
     if let Some(fleet) = &mut reading.fleet {
         for host in &*session.listed_hosts {
             fleet.roster.entry(printable(host).into_owned()).or_default();
         }
     }
-    reading
+    Ok(reading)
 }
 
 /// Answers a question about links, reading each node that it needs.

@@ -12,16 +12,11 @@ use treekeeper_zookeeper::{Error, ErrorCode, MultiRead};
 use super::answer::{found, stat_of};
 use super::{Session, ZkError};
 
-/// The expected children of a tree: added by any thread while files are read.
+/// The expected children of a tree: set once the files are read, which may be while the tree is.
 #[derive(Default)]
 pub struct ExpectedChildren(Mutex<Expected>);
 
 impl ExpectedChildren {
-    /// Adds a part of the tree, unless all of it is known.
-    pub fn add(&self, part: &Tree<DesiredNode>) {
-        self.lock().add(part);
-    }
-
     /// Expects exactly this tree from now on.
     pub fn complete(&self, tree: &Tree<DesiredNode>) {
         *self.lock() = Expected::of(tree);
@@ -29,7 +24,7 @@ impl ExpectedChildren {
 
     /// Removes everything.
     pub fn clear(&self) {
-        self.lock().clear();
+        *self.lock() = Expected::default();
     }
 
     fn lock(&self) -> MutexGuard<'_, Expected> {

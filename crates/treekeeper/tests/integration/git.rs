@@ -2,11 +2,9 @@
 //!
 //! What is in a commit, transports and the mirror on disk have their own files.
 
-use std::sync::Arc;
-
-use crate::support::mirror::{fetched, options, options_for, read, reported, revision, without_place};
+use crate::support::mirror::{fetched, options, read, reported, revision, without_place};
 use crate::support::repository::Repository;
-use treekeeper::git::{GitError, LastingGits, Mirror, ReadLimits, Relation, escape};
+use treekeeper::git::{GitError, Mirror, ReadLimits, Relation, escape};
 
 #[test]
 fn first_and_second_fetch_and_a_new_commit() {
@@ -259,50 +257,19 @@ fn the_smallest_root_is_the_identity_of_joined_histories() {
     );
 }
 
-/// Pushes one commit after another, and compares what a mirror says of them that asks a git that stays with what others do.
 #[test]
-fn a_git_that_stays_says_what_others_do_and_is_started_once() {
-    for format in ["sha1", "sha256"] {
-        let repository = Repository::with_format(format);
-        let log = repository.place("log");
-        let path = repository.path_with_git(&format!("echo \"$*\" >> {}", log.display()));
-        let logged = options_for(&repository, &repository.url(), &[("PATH", &path)]);
-        let mut deployed = revision(&repository.commit(&[("a.zk", "/a"), ("empty.zk", "")]));
-        let (root, lasting) = (deployed.clone(), Arc::new(LastingGits::default()));
-        let mut push = |commit: &str| {
-            let tip = revision(commit);
-            let look = |mut mirror: Mirror| {
-                mirror.fetch().unwrap();
-                std::fs::write(&log, "").unwrap();
-                let known = mirror.resolve(Some(commit)).unwrap();
-                let survey = mirror.survey(&tip, Some(&deployed), Some(&root)).unwrap();
-                let files = mirror
-                    .read(&tip, &ReadLimits::default())
-                    .map_err(|error| reported(&error));
-                (known, survey, files)
-            };
-            let mirror = Mirror::open(logged.clone()).unwrap();
-            let said = look(mirror.asking(Arc::clone(&lasting)));
-            let started = std::fs::read_to_string(&log).unwrap().lines().count();
-            assert_eq!(said, look(Mirror::open(options(&repository)).unwrap()));
-            deployed = tip;
-            started
-        };
-        let link = || {
-            std::os::unix::fs::symlink("a.zk", repository.path().join("link.zk")).unwrap();
-            repository.git(&["add", "."]);
-            repository.commit_index("a link")
-        };
-        let starts = [
-            push(&repository.commit(&[("a.zk", "/a2"), ("empty.zk", ""), ("sub/b.zk", "/b")])),
-            push(&repository.commit(&[("a.zk", "/a3"), ("b.zk", "/b")])),
-            push(&link()),
-        ];
-        assert_eq!(starts, [2, 0, 0], "cat-file and diff-tree, with {format}");
-        join_another_history(&repository, ("c.zk", "/c"));
-        let merged = repository.git(&["rev-parse", "HEAD"]);
-        assert!(push(&merged) > 0, "the other root counts");
-    }
+fn the_known_root_holds_only_along_commits_with_one_parent() {
+    let repository = Repository::new();
+    let first = revision(&repository.commit(&[("a.zk", "/a")]));
+    repository.commit(&[("a.zk", "/a2")]);
+    let next = revision(&repository.commit(&[("a.zk", "/a3")]));
+    let other = revision(&join_another_history(&repository, ("b.zk", "/b")));
+    let (mut mirror, known) = (fetched(&repository), revision(&"0".repeat(40)));
+    let merged = mirror.resolve(None).unwrap();
+    let mut root = |commit, deployed| mirror.survey(commit, Some(deployed), Some(&known)).unwrap().0;
+    assert_eq!(root(&next, &first), known);
+    assert_eq!(root(&first, &next), first);
+    assert_eq!(root(&merged, &next), first.clone().min(other));
 }
 
 #[test]

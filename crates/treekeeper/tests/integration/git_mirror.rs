@@ -110,7 +110,7 @@ fn a_blob_that_is_not_what_its_id_says_is_never_returned() {
 }
 
 #[test]
-fn what_a_killed_git_leaves_is_swept_away() {
+fn what_a_killed_git_or_an_earlier_release_leaves_is_swept_away() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mut mirror = fetched(&repository);
@@ -119,6 +119,9 @@ fn what_a_killed_git_leaves_is_swept_away() {
         place.join("packed-refs.lock"),
         place.join("refs/heads/main.lock"),
         place.join("objects/pack/tmp_pack_x"),
+        place.join("treekeeper-outline"),
+        place.join("treekeeper-tree"),
+        place.join("treekeeper-tree.new"),
     ];
     for path in &rest {
         fs::write(path, "").unwrap();

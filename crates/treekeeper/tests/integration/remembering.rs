@@ -181,7 +181,7 @@ fn thousands_of_roots_share_a_watch_that_reports_only_them() {
     access.session.connect = proxy.connect(&daemon.scene.connect);
     daemon.link = wait(Link::open(access)).unwrap().remembering();
     daemon.check("at first");
-    assert_eq!(proxy.frames(ADD_WATCH), 3, "`/`, the hosts and our own");
+    assert_eq!(proxy.frames(ADD_WATCH), 1);
     let session = &daemon.scene.session;
     session.set("/r7", b"{\"by\":\"hand\"}");
     session.create("/r8/extra", b"");

@@ -1,17 +1,21 @@
-//! A commit that is read as a change to the one before means what it means to a process that knows nothing: with layers,
-//! overlays, values that are files, mounts, and whatever is wrong with them.
+//! A commit that is read as a change to the one before means what the plain reading of all files says: with layers,
+//! overlays, values that are files, mounts, encrypted files, validation rules, and whatever is wrong with them.
 
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use treekeeper::app::repository::Repository as Source;
+use treekeeper::engine::{Decrypter, Decrypters};
 use treekeeper::git::{GitOptions, ReadLimits};
 use treekeeper::progress::Progress;
-use treekeeper_core::layer::Rules;
+use treekeeper_core::layer::{Destination, Rules};
+use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{DesiredTree, Layers, Revision};
-use treekeeper_core::operation::{Answer, KnownCommits};
+use treekeeper_core::operation::{Answer, Failure, KnownCommits};
+use treekeeper_core::plan::TreeDigest;
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::repository::Repository;
 
@@ -20,7 +24,10 @@ const SETTINGS: &str = "mount = [
   { at = '/m/raw', from = 'raw', layout = 'files', ignore = ['*.md'] },
   { at = '/a/both', from = 'both', layout = 'files' },
   { at = '/l', from = 'keys.properties', layout = 'leaves', trim = false },
-]";
+  { at = '/m/raw/d/inner', from = 'secret.properties.enc', layout = 'leaves' },
+]
+encrypted = [{ files = ['*.enc'], with = 'test', suffix = '.enc' }]
+validate = [{ paths = ['/m/raw/**/z'], format = 'json' }]";
 const POINTER: &str = "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n";
 /// In place of a text: there is no such file.
 const ABSENT: &str = "absent";
@@ -28,7 +35,7 @@ const ABSENT: &str = "absent";
 const LINK: &str = "link";
 
 /// Files with what they may be; the first commit has the first.
-const FILES: [(&str, &[&str]); 22] = [
+const FILES: [(&str, &[&str]); 28] = [
     ("base/treekeeper.toml", &[SETTINGS, SETTINGS, SETTINGS, "wrong"]),
     (
         "base/a.zk",
@@ -46,6 +53,7 @@ const FILES: [(&str, &[&str]); 22] = [
         &[
             "/c\n  x = @'value'\n",
             "/c\n/b/d\n",
+            "/c\n  x = @'value.enc'\n/b/d\n  string_value = @'value.enc'\n",
             "/m\n",
             "/a\n",
             "",
@@ -68,7 +76,13 @@ const FILES: [(&str, &[&str]); 22] = [
     ("base/raw/x", &["1", "2", "", POINTER, LINK, ABSENT]),
     ("base/raw/x/y", &[ABSENT, "1"]),
     ("base/raw/d/y", &["1", "2", ABSENT]),
-    ("base/raw/d/e/z", &["1", "2", ABSENT]),
+    ("base/raw/d/e/z", &["1", "2", "{", ABSENT]),
+    ("base/raw/d/e/z.enc", &[ABSENT, "1", "{"]),
+    ("base/raw/d/.gitkeep", &[ABSENT, ""]),
+    ("base/raw/s.enc", &["1", "#1", "2", ABSENT]),
+    ("base/value.enc", &["1", "#1", "2"]),
+    ("base/secret.properties.enc", &["k=1\n", "#k=1\n", "k=2\nj=1\n"]),
+    ("prod/keys.properties", &["k=3\n", "i=3\n"]),
     ("base/raw/d/.znode-data", &["1", "", ABSENT]),
     ("base/raw/.znode-data", &["1", ABSENT]),
     ("base/raw/read.md", &["1", "2", ABSENT]),
@@ -77,7 +91,8 @@ const FILES: [(&str, &[&str]); 22] = [
     ("base/both/x", &["1", "2", ABSENT]),
     (
         "prod/treekeeper.toml",
-        &["mount = [{ at = '/a/both', from = 'both', layout = 'files' }]"],
+        &["mount = [{ at = '/a/both', from = 'both', layout = 'files' }, \
+           { at = '/l', from = 'keys.properties', layout = 'leaves' }]"],
     ),
     ("prod/both/x", &["3", "4", ABSENT]),
     ("prod/both/y", &["3", "4"]),
@@ -109,6 +124,25 @@ fn commit(repository: &Repository, files: &Files) -> Revision {
     Revision::parse(&id).unwrap()
 }
 
+/// Returns the repository, whose "ciphertext" is the plaintext with any number signs in it.
+fn source(repository: &Repository, path: &str) -> Source {
+    let decrypter = Decrypter {
+        run: ["tr", "-d", "#"].map(str::to_owned).into(),
+        timeout: Duration::from_secs(60),
+        environment: Vec::new(),
+        output_bytes_max: 1_000,
+        destination: Destination {
+            paths: vec![Glob::parse("/**").unwrap()],
+            allows_world_readable: true,
+        },
+    };
+    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
+    let decrypters = Decrypters::new([("test".to_owned(), decrypter)].into());
+    Source::new(options, ReadLimits::default())
+        .at(path)
+        .decrypting(decrypters)
+}
+
 /// Returns what a commit means or what is wrong with it, and whether all tree files were read for that.
 fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) {
     let mut rules = Rules {
@@ -116,12 +150,17 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
         ..Rules::default()
     };
     rules.layer_limits.depth = 5;
-    let progress = Arc::new(Progress::default());
+    let (progress, rules) = (Progress::default(), Arc::new(rules));
     let idle = format!("{:?}", progress.now());
     let mut source = source.source(None);
-    let answer = source.read_desired(revision, &Arc::new(rules), &progress, &Arc::default());
-    source.keep_tree();
-    let meaning = match answer {
+    source.fetch(&KnownCommits::default()).unwrap();
+    let revised = meaning(source.read_desired(revision, &rules, &progress));
+    assert_eq!(revised, meaning(source.read_plainly(revision, &rules)));
+    (revised, format!("{:?}", progress.now()) != idle)
+}
+
+fn meaning(answer: Result<Answer, Failure>) -> Result<String, String> {
+    match answer {
         Ok(Answer::Desired {
             names,
             desired,
@@ -129,6 +168,7 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
             unread,
             validated,
         }) => {
+            let digest = TreeDigest::of(&desired).force().to_owned();
             let DesiredTree {
                 tree,
                 roots,
@@ -139,27 +179,22 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
             } = *desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {nodes:?}"
+                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {nodes:?} {digest}"
             ))
         }
         other => Err(format!("{other:?}")),
-    };
-    (meaning, format!("{:?}", progress.now()) != idle)
+    }
 }
 
 fn agree(path: &str, format: &str, seed: u64) {
     let (repository, mut random) = (Repository::with_format(format), Random::new(seed));
-    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
-    let fresh = Source::new(options, ReadLimits::default()).at(path);
-    let lasting = fresh.clone().remembering();
+    let lasting = source(&repository, path).remembering();
     let mut valid: Files = FILES.iter().map(|(name, texts)| (*name, texts[0])).collect();
     let (mut files, mut invalid) = (valid.clone(), 0);
     let commits = std::env::var("TREEKEEPER_COMMITS").map_or(COMMITS, |count| count.parse().unwrap());
     for number in 0..commits {
         let revision = commit(&repository, &files);
-        fresh.source(None).fetch(&KnownCommits::default()).unwrap();
         let (meaning, has_read_all) = read(&lasting, &revision);
-        assert_eq!(meaning, read(&fresh, &revision).0, "from {valid:?} to {files:?}");
         if meaning.is_ok() {
             assert_eq!(has_read_all, number == 0, "from {valid:?} to {files:?}");
             valid = files;
@@ -191,9 +226,7 @@ fn a_revised_commit_of_layers_is_the_commit() {
 #[test]
 fn a_revised_commit_is_validated_again_where_data_rules_or_schemas_change() {
     let repository = Repository::new();
-    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
-    let fresh = Source::new(options, ReadLimits::default()).at("base");
-    let lasting = fresh.clone().remembering();
+    let lasting = source(&repository, "base").remembering();
     let settings = "mount = [{ at = '/m', from = 'm', layout = 'files' }]\n\
                     validate = [{ paths = ['/a', '/m/*'], format = 'json', schema = '../s.json' }]";
     let first = Files::from([
@@ -222,53 +255,10 @@ fn a_revised_commit_is_validated_again_where_data_rules_or_schemas_change() {
         let mut files = first.clone();
         files.insert(name, text);
         let revision = commit(&repository, &files);
-        fresh.source(None).fetch(&KnownCommits::default()).unwrap();
         let (meaning, has_read_all) = read(&lasting, &revision);
-        assert_eq!(meaning, read(&fresh, &revision).0, "{name}");
         match meaning {
             Ok(_) => assert!(code.is_empty() && has_read_all == (name == "README"), "{name}"),
             Err(found) => assert!(!code.is_empty() && found.contains(code), "{name}: {found}"),
         }
-    }
-}
-
-#[test]
-fn a_new_process_reads_what_has_changed_since_the_kept_tree_unless_that_is_damaged() {
-    let repository = Repository::new();
-    let kept = repository.place("mirror.git/treekeeper-tree");
-    let options = GitOptions::new(&repository.url(), repository.place("mirror.git")).unwrap();
-    let source = Source::new(options, ReadLimits::default());
-    let padding = "# A tree of little text is not kept.\n".repeat(8_000);
-    let has_read_all = |changed: usize, overlay: &str| {
-        let file = |file| {
-            (
-                format!("t{file}.zk"),
-                format!("/t{file}\n  /n\n    x = {}\n{padding}", u8::from(file < changed)),
-            )
-        };
-        let files: Vec<_> = (0..10).map(file).collect();
-        let mut files: Vec<_> = files.iter().map(|(name, text)| (&name[..], &text[..])).collect();
-        files.extend([
-            ("o.zkx", overlay),
-            ("treekeeper.toml", "delete.protect = ['/t1']"),
-        ]);
-        let revision = Revision::parse(&repository.commit(&files)).unwrap();
-        source.source(None).fetch(&KnownCommits::default()).unwrap();
-        let (meaning, has_read_all) = read(&source, &revision);
-        assert_eq!(meaning, read(&source.clone().remembering(), &revision).0);
-        has_read_all
-    };
-    assert!(has_read_all(0, "/o\n"));
-    assert!(!has_read_all(1, "/o\n"));
-    assert!(!has_read_all(2, "/t7/n\n  y = 1\n"));
-    assert!(has_read_all(2, "wrong"));
-    assert!(has_read_all(5, ""), "too much has changed");
-    assert!(!has_read_all(6, ""), "the newer tree is kept");
-    let good = std::fs::read(&kept).unwrap();
-    for place in [0, good.len() / 2, good.len() - 34] {
-        let mut damaged = good.clone();
-        damaged[place] ^= 1;
-        std::fs::write(&kept, damaged).unwrap();
-        assert!(has_read_all(6, ""), "byte {place}");
     }
 }

@@ -3,7 +3,7 @@
 //! Counted by valgrind, so that nothing depends on the machine or on other load: an accidentally quadratic
 //! algorithm fails here without a clock. This binary runs itself under valgrind, once for each work and size.
 
-#[path = "../../benches/budgets/live_tree.rs"]
+#[path = "linear/live_tree.rs"]
 mod live_tree;
 #[path = "../../benches/budgets/tree_text.rs"]
 mod tree_text;

@@ -3,54 +3,28 @@
 //!
 //! Nothing here is trusted: a guess counts only if the server's answers prove it (`guesses`).
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use crate::model::{DesiredNode, LiveTree, NodeId, SharedBytes, Tree};
 
-/// The nodes of the files read so far.
+/// The nodes of the files, once they are read.
 #[derive(Debug, Default)]
-pub struct Expected {
-    /// The root of the complete tree, once it is known.
-    root: Option<ExpectedNode>,
-    tops: BTreeMap<Box<str>, ExpectedNode>,
-}
+pub struct Expected(Option<ExpectedNode>);
 
 impl Expected {
-    /// Returns that exactly this tree is expected, at no cost.
+    /// Returns that exactly this tree is expected.
     pub fn of(tree: &Tree<DesiredNode>) -> Expected {
-        Expected {
-            root: Some(ExpectedNode::root(tree)),
-            tops: BTreeMap::new(),
-        }
-    }
-
-    /// Adds a part of the tree, unless all of it is known.
-    pub fn add(&mut self, part: &Tree<DesiredNode>) {
-        if self.root.is_none() {
-            let root = ExpectedNode::root(part);
-            self.tops
-                .extend(root.children().map(|(name, top)| (name.into(), top)));
-        }
-    }
-
-    /// Forgets everything.
-    pub fn clear(&mut self) {
-        *self = Expected::default();
+        let (tree, node) = (tree.clone(), tree.root());
+        Expected(Some(ExpectedNode { tree, node }))
     }
 
     /// Returns what is expected at a znode of `tree`.
     pub(super) fn find(&self, tree: &LiveTree, node: NodeId) -> Option<ExpectedNode> {
-        if self.root.is_none() && self.tops.is_empty() {
-            return None;
-        }
+        let start = self.0.as_ref()?;
         let mut names = Vec::new();
         let mut at = node;
         while at != tree.root() {
             names.push(tree.name(at));
             at = tree.parent(at);
         }
-        let start = self.root.as_ref().or_else(|| self.tops.get(names.pop()?))?;
         let mut names = names.iter().rev();
         let node = names.try_fold(start.node, |node, name| start.tree.child(node, name))?;
         Some(start.at(node))
@@ -60,18 +34,11 @@ impl Expected {
 /// What is expected at a znode and below.
 #[derive(Clone, Debug)]
 pub(super) struct ExpectedNode {
-    tree: Arc<Tree<DesiredNode>>,
+    tree: Tree<DesiredNode>,
     node: NodeId,
 }
 
 impl ExpectedNode {
-    fn root(tree: &Tree<DesiredNode>) -> ExpectedNode {
-        ExpectedNode {
-            tree: Arc::new(tree.clone()),
-            node: tree.root(),
-        }
-    }
-
     /// Returns the expected data.
     pub(super) fn data(&self) -> &SharedBytes {
         &self.tree.content(self.node).data
@@ -94,7 +61,7 @@ impl ExpectedNode {
     }
 
     fn at(&self, node: NodeId) -> ExpectedNode {
-        let tree = Arc::clone(&self.tree);
+        let tree = self.tree.clone();
         ExpectedNode { tree, node }
     }
 }

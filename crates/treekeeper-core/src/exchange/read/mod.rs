@@ -159,13 +159,12 @@ impl TreeReader {
     }
 
     /// Returns what was read, once everything has been.
-    pub fn finish(mut self) -> LiveTree {
+    pub fn finish(self) -> LiveTree {
         debug_assert!(
             self.pending.is_empty() && self.parents.is_empty(),
             "nothing is left to be read"
         );
         debug_assert!(self.guesses.are_decided(), "every guess was proved or refuted");
-        self.tree.shrink_to_fit();
         self.tree
     }
 

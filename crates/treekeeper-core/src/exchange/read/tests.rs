@@ -74,9 +74,7 @@ fn expected(paths: &[&str]) -> Expected {
             at = tree.child(at, name).unwrap_or_else(|| tree.add(at, name, ()));
         }
     }
-    let mut expected = Expected::default();
-    expected.add(&tree.map(|_| Default::default()));
-    expected
+    Expected::of(&tree.map(|_| Default::default()))
 }
 
 /// What other clients do to a server.
@@ -174,7 +172,9 @@ fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
     let node = |data: &str| crate::model::DesiredNode {
         data: data.as_bytes().into(),
     };
-    let desired = Tree::of_children(node(""), &[("a", 0), ("b", 0)], [node("same"), node("x")]).unwrap();
+    let mut desired = Tree::new(node(""));
+    desired.add(desired.root(), "a", node("same"));
+    desired.add(desired.root(), "b", node("x"));
     let (scope, tree) = (Scope::of_roots(["a", "b"]), Tree::new(LiveNode::unread()));
     let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default());
     let batch = reader.next(0, &Expected::of(&desired)).unwrap();

@@ -8,8 +8,7 @@ use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
 use crate::model::{
-    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, RootScope, SharedBytes, ZnodePath,
-    printable,
+    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, SharedBytes, ZnodePath, printable,
 };
 use crate::treefile::{Diagnostic, SourceFile, is_lfs_pointer};
 
@@ -56,53 +55,18 @@ pub fn mount(
     }
 }
 
-/// Returns the tree after some files of a mount were `removed`, and others `written`, which have passed
-/// [`super::select`]; `None` if only all of its files can show what it becomes, or what is wrong with it.
-///
-/// The mount has the layout `files`, and no other one is at, above or below its znode.
-pub fn patch(
-    desired: DesiredTree,
-    declared: &Declared,
-    removed: &[String],
-    written: Vec<MountedFile>,
-    limits: &LayerLimits,
-) -> Option<DesiredTree> {
-    let top = desired.tree.find(&declared.mount.at)?;
-    let mut changed = removed.iter().chain(written.iter().map(|file| &file.path));
-    if changed.any(|path| strays::pattern(path).is_some()) {
-        // The warning counts all of them.
-        return None;
-    }
-    let mut grafter = Grafter {
-        desired,
-        limits,
-        found: Vec::new(),
-    };
-    for path in removed {
-        grafter.remove(&declared.mount.at, path)?;
-    }
-    let znodes = grafter.desired.tree.len();
-    for MountedFile { path, data } in written {
-        let mut names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
-        names.pop_if(|name| *name == NODE_DATA_FILE);
-        let node = names
-            .into_iter()
-            .fold(top, |node, name| grafter.child(node, name));
-        grafter.desired.tree.content_mut(node).data = Some(data).filter(|data| !is_lfs_pointer(data))?;
-    }
-    if grafter.desired.tree.len() > znodes {
-        grafter.check(declared, top);
-    }
-    grafter.desired.tree.tidy();
-    grafter.found.is_empty().then_some(grafter.desired)
-}
-
 /// Returns the files of the layers at one znode together, and the warnings about them.
 fn joined_files(layers: &mut [Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
-    let warning = |(declared, files): &Layer| strays::warning(declared, files);
+    let warning =
+        |(declared, files): &Layer| strays::warning(declared, files.iter().map(|it| it.path.as_str()));
     let warnings = layers.iter().filter_map(warning).collect();
     let files = layers.iter_mut().map(|(_, files)| std::mem::take(files));
     (files.reduce(overlaid).unwrap_or_default(), warnings)
+}
+
+/// Returns the warnings that plans and syncs print.
+pub fn plan_warnings(warnings: &[Diagnostic]) -> Vec<String> {
+    warnings.iter().take(PLAN_WARNINGS_MAX).map(one_line).collect()
 }
 
 /// Returns a warning as one line, without the excerpt that may hold a secret.
@@ -152,45 +116,17 @@ impl Grafter<'_> {
         for name in names {
             node = self.child(node, name);
         }
-        let scope = |root: &str| self.desired.roots.get(root).copied();
-        let is_part = at.prefixes().any(|root| scope(root) == Some(RootScope::Trim));
-        let own = match declared.mount.trim {
-            true => RootScope::Trim,
-            false => RootScope::Keep,
-        };
-        if !is_part {
-            Arc::make_mut(&mut self.desired.roots).insert(at.as_str()[1..].into(), own);
-        }
-        self.desired.mounted.push(Mounted {
+        self.desired.add_mount(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
-            warnings: warnings.iter().take(PLAN_WARNINGS_MAX).map(one_line).collect(),
+            warnings: plan_warnings(warnings),
         });
         Some(node)
     }
 
     /// Returns a child, which is added without data if it is absent.
     fn child(&mut self, parent: NodeId, name: &str) -> NodeId {
-        let tree = &mut self.desired.tree;
-        match tree.child(parent, name) {
-            Some(child) => child,
-            None => {
-                let data = SharedBytes::default();
-                tree.add(parent, name, DesiredNode { data })
-            }
-        }
-    }
-
-    /// Takes a file out of the mount at `at`; `None` if its directory may be gone with it.
-    fn remove(&mut self, at: &ZnodePath, file: &str) -> Option<()> {
-        let tree = &mut self.desired.tree;
-        let (directory, name) = file.rsplit_once('/').unwrap_or(("", file));
-        let directory = tree.find(&at.join(directory))?;
-        match name {
-            NODE_DATA_FILE => tree.content_mut(directory).data = SharedBytes::default(),
-            name => tree.detach(tree.child(directory, name)?),
-        }
-        (!tree.children(directory).is_empty()).then_some(())
+        self.desired.tree.child_or(parent, name, DesiredNode::default())
     }
 
     /// Returns the keys of the layers at one znode together, each as if it were a file, and the warnings about them.

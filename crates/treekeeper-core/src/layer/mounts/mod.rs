@@ -5,7 +5,7 @@
 mod export;
 mod graft;
 mod refusal;
-mod strays;
+pub(super) mod strays;
 #[cfg(test)]
 mod tests;
 
@@ -13,7 +13,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub use export::{ExportedFiles, export_files};
-pub use graft::{mount, patch};
+pub use graft::mount;
+pub(super) use graft::plan_warnings;
 
 use super::{LayerLimits, Leaves};
 use crate::model::{Layout, Mount, SharedBytes, check_name};
@@ -83,7 +84,7 @@ impl Declared {
     }
 
     /// Returns whether another declaration is a layer over this one: of another directory, for the same znode.
-    fn is_layer_below(&self, other: &Declared) -> bool {
+    pub(super) fn is_layer_below(&self, other: &Declared) -> bool {
         let (mount, above) = (&self.mount, &other.mount);
         mount.at == above.at && mount.layout == above.layout && self.beside != other.beside
     }

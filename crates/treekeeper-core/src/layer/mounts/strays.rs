@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Declared, MountedFile, refusal};
+use super::{Declared, refusal};
 use crate::code::Code;
 use crate::treefile::Diagnostic;
 
@@ -29,7 +29,7 @@ const NAMES: [&str; 16] = [
 ];
 
 /// Returns the `ignore` pattern for a stray file; `None` for any other file.
-pub(super) fn pattern(path: &str) -> Option<&str> {
+pub fn pattern(path: &str) -> Option<&str> {
     path.split('/').find_map(|name| match name.starts_with("._") {
         // macOS keeps the extended attributes of a file in `._NAME`.
         true => Some("._*"),
@@ -41,8 +41,7 @@ pub(super) fn pattern(path: &str) -> Option<&str> {
 }
 
 /// Returns one warning for all stray files of a mount, with the complete `ignore` line that leaves them out.
-pub(super) fn warning(declared: &Declared, files: &[MountedFile]) -> Option<Diagnostic> {
-    let paths = files.iter().map(|file| file.path.as_str());
+pub fn warning<'a>(declared: &Declared, paths: impl Iterator<Item = &'a str>) -> Option<Diagnostic> {
     let strays: BTreeSet<&str> = paths.filter(|path| pattern(path).is_some()).collect();
     let first = refusal::path(declared, strays.first()?);
     let added: BTreeSet<&str> = strays.iter().filter_map(|path| pattern(path)).collect();

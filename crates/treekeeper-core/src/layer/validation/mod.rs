@@ -64,12 +64,23 @@ impl Rule {
         self
     }
 
-    /// Returns the znodes that it applies to.
-    fn znodes(&self, desired: &DesiredTree) -> BTreeSet<NodeId> {
-        let found = self.paths.iter().flat_map(|glob| glob.find(&desired.tree));
+    /// Returns the znodes that it applies to, of all or of those that have `changed`.
+    fn znodes(&self, desired: &DesiredTree, changed: Option<&[NodeId]>) -> BTreeSet<NodeId> {
+        let found = self
+            .paths
+            .iter()
+            .flat_map(|glob| glob.find_among(&desired.tree, changed));
         found
             .filter(|id| content(desired, *id, self.format).is_some())
             .collect()
+    }
+
+    fn is_idle(&self, desired: &DesiredTree) -> bool {
+        let counts = |id| content(desired, id, self.format).is_some();
+        !self
+            .paths
+            .iter()
+            .any(|glob| glob.matches_any(&desired.tree, counts))
     }
 }
 
@@ -94,9 +105,9 @@ impl Checks {
         if wrong.is_empty() { Ok(checks) } else { Err(wrong) }
     }
 
-    /// Returns whether the schemas are those of an earlier commit with the same settings.
-    pub fn has_schemas_of(&self, earlier: &Checks) -> bool {
-        self.files == earlier.files
+    /// Returns whether a file, named from the top of the repository on, is a part of any schema.
+    pub fn is_of_schema(&self, file: &str) -> bool {
+        self.files.contains_key(file)
     }
 
     /// Returns what breaks a rule, by path; data that are the same in `passed` are not checked again.
@@ -108,12 +119,18 @@ impl Checks {
         passed: Option<&DesiredTree>,
         secrets: &[String],
     ) -> Vec<Finding> {
+        let changed = passed.map(|passed| {
+            // Decrypted data were not checked.
+            let decrypted = passed.encrypted.keys().filter_map(|path| desired.tree.find(path));
+            decrypted
+                .chain(desired.tree.changed_since(&passed.tree))
+                .collect::<Vec<_>>()
+        });
         let mut found = Vec::new();
         for (rule, validator) in &self.rules {
-            for id in rule.znodes(desired) {
+            for id in rule.znodes(desired, changed.as_deref()) {
                 let (path, data) = (desired.tree.path(id), &desired.tree.content(id).data);
-                let before = passed.and_then(|passed| content(passed, passed.tree.find(&path)?, rule.format));
-                if before != Some(data) && found.len() < FINDINGS_MAX {
+                if found.len() < FINDINGS_MAX {
                     found.extend(finding::of_rule(&path, data, rule, validator.as_deref(), secrets));
                 }
             }
@@ -138,10 +155,7 @@ impl Checks {
                     .to_owned(),
             ),
         };
-        rules
-            .filter(|rule| rule.znodes(desired).is_empty())
-            .map(warning)
-            .collect()
+        rules.filter(|rule| rule.is_idle(desired)).map(warning).collect()
     }
 
     /// Returns a warning for each znode without a rule that is not in the format that its name promises.

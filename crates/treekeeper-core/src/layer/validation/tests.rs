@@ -45,7 +45,7 @@ fn judge_at(name: &str, format: Format, data: &[u8], schemas: &[(&str, &str)]) -
         path: name.to_owned(),
         data: data.into(),
     };
-    let empty = layer::evaluate(Vec::new(), &rules).unwrap().desired;
+    let empty = layer::evaluate(Vec::new(), &rules).unwrap();
     let desired = layer::mount(empty, vec![(mounts[0].clone(), vec![file])], &rules.layer_limits)
         .unwrap()
         .0;

@@ -1,41 +1,34 @@
 //! Changes of a tree: what a copy shares is copied first.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use super::{Node, NodeId, Piece, ROOT, Tops, Tree, small};
+use super::{Branch, Node, NodeId, PAGE_NODES, Page, Pages, ROOT, Tree, small};
 
 impl<T: Clone> Tree<T> {
     /// Returns the same nodes with other contents.
     pub fn map<U>(self, mut content: impl FnMut(T) -> U) -> Tree<U> {
-        let root = content(self.content);
-        let mut of_piece = |piece: Arc<Piece<T>>| {
-            let Piece {
-                nodes,
-                names,
-                detached,
-            } = Arc::unwrap_or_clone(piece);
-            let nodes = nodes.into_iter().map(|node| Node {
-                name: node.name,
-                parent: node.parent,
-                children: node.children,
-                content: content(node.content),
-            });
-            Arc::new(Piece {
-                nodes: nodes.collect(),
-                names,
-                detached,
-            })
-        };
-        let tops = Arc::unwrap_or_clone(self.tops);
-        Tree {
-            content: root,
-            tops: Arc::new(Tops {
-                pieces: tops.pieces.into_iter().map(&mut of_piece).collect(),
-                order: tops.order,
-                nodes: tops.nodes,
-                is_untidy: tops.is_untidy,
+        let Pages { pages, attached, .. } = Arc::unwrap_or_clone(self.0);
+        let mut of_node = |node: Node<T>| Node {
+            name: node.name,
+            parent: node.parent,
+            branch: node.branch.map(|branch| {
+                Arc::new(Branch {
+                    children: Arc::unwrap_or_clone(branch).children,
+                    digest: OnceLock::new(),
+                })
             }),
-        }
+            content: content(node.content),
+        };
+        let pages = pages.into_iter().map(|page| {
+            let Page { nodes, names } = Arc::unwrap_or_clone(page);
+            let nodes = nodes.into_iter().map(&mut of_node).collect();
+            Arc::new(Page { nodes, names })
+        });
+        Tree(Arc::new(Pages {
+            pages: pages.collect(),
+            attached,
+            is_seen: false.into(),
+        }))
     }
 
     /// Adds a child of `parent`, which must not have one of that name, and returns its id.
@@ -43,68 +36,53 @@ impl<T: Clone> Tree<T> {
     /// Adding children in the order of their names costs least.
     pub fn add(&mut self, parent: NodeId, name: impl AsRef<str>, content: T) -> NodeId {
         let name = name.as_ref();
-        if parent == ROOT {
-            let place = self.top_place(name).unwrap_or_else(|place| place);
-            let mut top = Piece::with_capacity(1, name.len());
-            top.push(name, 0, Vec::new(), content);
-            let piece = Arc::make_mut(&mut self.tops).insert(place, Arc::new(top));
-            return NodeId { piece, node: 0 };
-        }
-        let tops = Arc::make_mut(&mut self.tops);
-        tops.nodes += 1;
-        let piece = Arc::make_mut(&mut tops.pieces[parent.piece as usize]);
-        let siblings = &piece.nodes[parent.node as usize].children;
-        let in_order = siblings.last().is_none_or(|last| piece.name(*last) < name);
-        let place = if in_order {
-            siblings.len()
-        } else {
-            piece.place(parent.node, name).unwrap_or_else(|place| place)
-        };
-        let node = piece.push(name, parent.node, Vec::new(), content);
-        piece.nodes[parent.node as usize].children.insert(place, node);
-        NodeId { node, ..parent }
+        let place = self.place(parent, name).unwrap_or_else(|place| place);
+        let pages = Arc::make_mut(&mut self.0);
+        let id = pages.push(name, parent, content);
+        pages.attached += 1;
+        pages.renew(parent);
+        pages.branch_mut(parent).children.insert(place, id);
+        id
+    }
+
+    /// Returns the child of `parent` called `name`, which is added with `content` if it is absent.
+    pub fn child_or(&mut self, parent: NodeId, name: &str, content: T) -> NodeId {
+        let child = self.child(parent, name);
+        child.unwrap_or_else(|| self.add(parent, name, content))
     }
 
     /// Takes a node, and with it everything below, out of its parent's children; its id stays valid.
     pub fn detach(&mut self, id: NodeId) {
-        if id.node == 0 {
-            let place = self.top_place(self.name(id));
-            if let Some(place) = place.ok().filter(|place| self.tops.order[*place] == id.piece) {
-                let tops = Arc::make_mut(&mut self.tops);
-                tops.order.remove(place);
-                tops.is_untidy = true;
-            }
+        let parent = self.parent(id);
+        let place = self.place(parent, self.name(id)).ok();
+        let Some(place) = place.filter(|_| self.find(&self.path(id)) == Some(id)) else {
             return;
-        }
-        let tops = Arc::make_mut(&mut self.tops);
-        tops.is_untidy = true;
-        let piece = Arc::make_mut(&mut tops.pieces[id.piece as usize]);
-        let parent = piece.nodes[id.node as usize].parent;
-        if let Ok(place) = piece.place(parent, piece.name(id.node)) {
-            piece.detached += piece.count(id.node);
-            piece.nodes[parent as usize].children.remove(place);
+        };
+        let count = self.walk_from(id).count();
+        let pages = Arc::make_mut(&mut self.0);
+        pages.attached -= count;
+        pages.renew(parent);
+        let children = &mut pages.branch_mut(parent).children;
+        children.remove(place);
+        if children.is_empty() {
+            pages.node_mut(parent).branch = None;
         }
     }
 
     /// Returns what the node holds, to be changed.
     pub fn content_mut(&mut self, id: NodeId) -> &mut T {
-        if id == ROOT {
-            return &mut self.content;
+        let parent = self.parent(id);
+        let pages = Arc::make_mut(&mut self.0);
+        if id != ROOT {
+            pages.renew(parent);
         }
-        let pieces = &mut Arc::make_mut(&mut self.tops).pieces;
-        let piece = Arc::make_mut(&mut pieces[id.piece as usize]);
-        &mut piece.nodes[id.node as usize].content
+        &mut pages.node_mut(id).content
     }
 
     /// Puts a node of another tree, with everything below it, in the place of the child of `parent` that has its name.
     pub fn graft(&mut self, parent: NodeId, from: &Tree<T>, top: NodeId) {
         if let Some(old) = self.child(parent, from.name(top)) {
             self.detach(old);
-        }
-        if let (ROOT, 0, Some(piece)) = (parent, top.node, from.tops.pieces.get(top.piece as usize)) {
-            let place = self.top_place(from.name(top)).unwrap_or_else(|place| place);
-            Arc::make_mut(&mut self.tops).insert(place, Arc::clone(piece));
-            return;
         }
         let mut stack = vec![(top, parent)];
         while let Some((id, parent)) = stack.pop() {
@@ -113,95 +91,63 @@ impl<T: Clone> Tree<T> {
         }
     }
 
-    /// Takes each top-level node from `other` that is equal there, with everything below it: then both are known to be the
-    /// same.
-    pub fn share(&mut self, other: &Tree<T>)
-    where
-        T: PartialEq,
-    {
-        let new = self.places_in(other).into_iter().enumerate();
-        let new: Vec<usize> = new
-            .filter_map(|(place, before)| before.is_none().then_some(place))
-            .collect();
-        for place in new {
-            let top = self.tops.order[place] as usize;
-            let mine = &self.tops.pieces[top];
-            let theirs = other.child(ROOT, mine.name(0));
-            let theirs = theirs.map(|top| &other.tops.pieces[top.piece as usize]);
-            if let Some(theirs) = theirs.filter(|theirs| ***theirs == **mine) {
-                Arc::make_mut(&mut self.tops).pieces[top] = Arc::clone(theirs);
-            }
-        }
-    }
-
-    /// Gives back the room that is left from growing; the tree can still grow.
-    pub fn shrink_to_fit(&mut self) {
-        let tops = Arc::make_mut(&mut self.tops);
-        tops.pieces.shrink_to_fit();
-        for piece in tops.pieces.iter_mut().filter_map(Arc::get_mut) {
-            piece.nodes.shrink_to_fit();
-            piece.names.shrink_to_fit();
-        }
-    }
-
     /// Frees what was detached, once it is the larger part: ids that were given out are no longer valid.
     pub fn tidy(&mut self) {
-        if !self.tops.is_untidy {
-            return;
+        if self.0.next_id() > 2 * (self.len() + 1) {
+            let mut copy = Tree::new(self.content(ROOT).clone());
+            self.children(ROOT).for_each(|top| copy.graft(ROOT, self, top));
+            *self = copy;
         }
-        let tops = Arc::make_mut(&mut self.tops);
-        for piece in &mut tops.pieces {
-            if piece.detached * 2 > piece.nodes.len() {
-                *piece = Arc::new(piece.without_detached());
-            }
-        }
-        let (mut pieces, mut order) = (std::mem::take(&mut tops.pieces), std::mem::take(&mut tops.order));
-        if pieces.len() > 2 * order.len() {
-            pieces = order
-                .iter()
-                .map(|top| Arc::clone(&pieces[*top as usize]))
-                .collect();
-            order = (0..small(pieces.len())).collect();
-        }
-        *tops = Tops::of(pieces, order);
     }
 }
 
-impl<T> Tops<T> {
-    /// Adds a piece at a place in the order, and returns its number.
-    fn insert(&mut self, place: usize, piece: Arc<Piece<T>>) -> u32 {
-        let number = small(self.pieces.len());
-        self.nodes += piece.nodes.len();
-        self.pieces.push(piece);
-        self.order.insert(place, number);
-        number
+impl<T: Clone> Pages<T> {
+    fn next_id(&self) -> usize {
+        (self.pages.len() - 1) * PAGE_NODES + self.pages.last().map_or(0, |page| page.nodes.len())
     }
-}
 
-impl<T: Clone> Piece<T> {
-    /// Returns how many nodes there are from one on.
-    fn count(&self, top: u32) -> usize {
-        let (mut count, mut stack) = (0, vec![top]);
-        while let Some(id) = stack.pop() {
-            count += 1;
-            stack.extend(&self.nodes[id as usize].children);
+    fn push(&mut self, name: &str, parent: NodeId, content: T) -> NodeId {
+        let id = self.next_id();
+        if id.is_multiple_of(PAGE_NODES) {
+            self.pages.push(Arc::new(Page {
+                nodes: Vec::with_capacity(PAGE_NODES),
+                names: String::new(),
+            }));
         }
-        count
+        let page = Arc::make_mut(&mut self.pages[id / PAGE_NODES]);
+        let start = small(page.names.len());
+        page.names.push_str(name);
+        page.nodes.push(Node {
+            name: (start, small(page.names.len())),
+            parent,
+            branch: None,
+            content,
+        });
+        if page.nodes.len() == PAGE_NODES {
+            page.names.shrink_to_fit();
+        }
+        NodeId(small(id))
     }
 
-    fn without_detached(&self) -> Piece<T> {
-        let mut copy = Piece::with_capacity(self.nodes.len().saturating_sub(self.detached), 0);
-        let mut stack = vec![(0, None)];
-        while let Some((id, parent)) = stack.pop() {
-            let node = &self.nodes[id as usize];
-            let room = Vec::with_capacity(node.children.len());
-            let new = copy.push(self.name(id), parent.unwrap_or(0), room, node.content.clone());
-            if let Some(parent) = parent {
-                copy.nodes[parent as usize].children.push(new);
+    fn node_mut(&mut self, id: NodeId) -> &mut Node<T> {
+        let page = Arc::make_mut(&mut self.pages[id.0 as usize / PAGE_NODES]);
+        &mut page.nodes[id.0 as usize % PAGE_NODES]
+    }
+
+    fn branch_mut(&mut self, id: NodeId) -> &mut Branch {
+        Arc::make_mut(self.node_mut(id).branch.get_or_insert_default())
+    }
+
+    /// Gives a node and its ancestors branches of their own, without digests.
+    fn renew(&mut self, id: NodeId) {
+        let mut next = Some(id).filter(|_| *self.is_seen.get_mut());
+        while let Some(id) = next {
+            let node = self.node_mut(id);
+            if let Some(branch) = &mut node.branch {
+                Arc::make_mut(branch).digest = OnceLock::new();
             }
-            stack.extend(node.children.iter().rev().map(|child| (*child, Some(new))));
+            next = (id != ROOT).then_some(node.parent);
         }
-        copy
     }
 }
 
@@ -226,26 +172,28 @@ mod tests {
     }
 
     #[test]
-    fn copies_share_what_neither_has_changed() {
-        let old = tree(&["/a", "/a/b", "/c"]);
+    fn a_change_renews_its_path_and_nothing_else() {
+        let old = tree(&["/r", "/r/a", "/r/a/b", "/r/c", "/r/c/d"]);
+        let id = |path| old.find(&crate::model::ZnodePath::fixed(path)).unwrap();
+        let hashed = |tree: &Tree<u32>| {
+            let asked = std::cell::RefCell::new(Vec::new());
+            tree.digest(|id| {
+                asked.borrow_mut().push(tree.path(id).to_string());
+                [0; 32]
+            });
+            asked.into_inner().join(" ")
+        };
+        assert_eq!(hashed(&old), "/r/a /r/c /r /");
         let mut new = old.clone();
-        let a = old.child(old.root(), "a").unwrap();
-        *new.content_mut(a) = 9;
-        assert_eq!(new.places_in(&old), [None, Some(1)]);
-        assert_eq!(paths(&old), "/a 1, /a/b 2, /c 3");
-        assert_eq!(paths(&new), "/a 9, /a/b 2, /c 3");
-    }
-
-    #[test]
-    fn what_is_equal_can_be_shared() {
-        let old = tree(&["/a", "/a/b", "/c"]);
-        let mut new = tree(&["/a", "/a/b", "/c", "/d"]);
-        let c = old.child(old.root(), "c").unwrap();
-        *new.content_mut(c) = 9;
-        assert_eq!(new.places_in(&old), [None, None, None]);
-        new.share(&old);
-        assert_eq!(new.places_in(&old), [Some(0), None, None]);
-        assert_eq!(paths(&new), "/a 1, /a/b 2, /c 9, /d 4");
+        *new.content_mut(id("/r/a/b")) = 9;
+        assert_eq!(hashed(&new), "/r/a /r /");
+        let is_kept = |path| new.has_stamp(id(path), &old.stamp(id(path)).unwrap());
+        assert_eq!(["/r", "/r/a", "/r/c"].map(is_kept), [false, false, true]);
+        assert_eq!(new.changed_since(&old), [id("/r/a/b")]);
+        assert_eq!(paths(&old), "/r 1, /r/a 2, /r/a/b 3, /r/c 4, /r/c/d 5");
+        new.detach(id("/r/c/d"));
+        assert_eq!((hashed(&new), new.len()), ("/r /".to_owned(), 4));
+        assert_eq!(new.changed_since(&old), [id("/r/c"), id("/r/a/b")]);
     }
 
     #[test]
@@ -270,7 +218,7 @@ mod tests {
                 tree.detach(top);
             }
             tree.tidy();
-            assert!(tree.len() < 20, "{} nodes after {number} rounds", tree.len());
+            assert!(tree.contents().count() < 20, "after {number} rounds");
         }
         assert_eq!(paths(&tree), "/a 1, /a/b 2, /c 3");
     }

@@ -1,21 +1,102 @@
-//! The ACLs that earlier plans have read, so that only those whose version has moved are read again.
+//! The ACLs that earlier plans have read, so that only changed znodes are checked, and only those whose ACL version
+//! has moved are read again.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
-use super::{LiveAcl, Target};
-use crate::model::{DataVersion, ZnodePath};
+use super::{FoundAcl, LiveAcl, Reaching, Target};
+use crate::model::acl::Acl;
+use crate::model::protect::Glob;
+use crate::model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
 
-/// Each ACL with the data version that treekeeper's state had when it was read.
+/// The ACLs outside of the managed roots that are remembered in any case.
+const OUTSIDE_MAX: usize = 100_000;
+
+/// What earlier plans have found of ACLs.
 #[derive(Clone, Debug, Default)]
-pub struct AclMemory(HashMap<ZnodePath, (LiveAcl, Option<DataVersion>)>);
+pub struct AclMemory {
+    /// Each ACL with the data version that treekeeper's state had when it was read.
+    read: HashMap<ZnodePath, (LiveAcl, Option<DataVersion>)>,
+    last: Option<Checked>,
+}
+
+/// Trees whose ACLs were as their rules say, except for some.
+#[derive(Clone, Debug)]
+struct Checked {
+    desired: DesiredTree,
+    live: LiveTree,
+    /// The ACL of each rule.
+    acls: Vec<Arc<Acl>>,
+    scope: Vec<Glob>,
+    hosts: ZnodePath,
+    unsettled: BTreeSet<ZnodePath>,
+}
 
 impl AclMemory {
+    /// Returns the znodes whose ACLs may differ from their rules; `None` if any may.
+    pub fn unsettled(
+        &self,
+        reaching: Reaching<'_>,
+        acls: &[Arc<Acl>],
+        live: &LiveTree,
+    ) -> Option<BTreeSet<ZnodePath>> {
+        let (last, desired) = (self.last.as_ref()?, reaching.desired);
+        let is_alike = last.acls == acls
+            && last.scope == reaching.scope
+            && last.hosts == *reaching.hosts
+            && last.desired.acl_rules == desired.acl_rules
+            && last.desired.ownership == desired.ownership
+            && last.desired.roots == desired.roots;
+        is_alike.then(|| {
+            let defined = desired.tree.changed_since(&last.desired.tree).into_iter();
+            let written = live.changed_since(&last.live).into_iter().map(|id| live.path(id));
+            let changed = defined.map(|id| desired.tree.path(id)).chain(written);
+            changed.chain(last.unsettled.iter().cloned()).collect()
+        })
+    }
+
+    /// Remembers that all ACLs of these trees were checked, and what was found at the targets.
+    pub fn checked<'t>(
+        &mut self,
+        reaching: Reaching<'_>,
+        acls: Vec<Arc<Acl>>,
+        live: &LiveTree,
+        found: impl Iterator<Item = (&'t Target, &'t FoundAcl)>,
+    ) {
+        let is_settled = |it: &Target, found: &FoundAcl| matches!(found, FoundAcl::Present(live) if live.acl.is_same_as(&it.acl));
+        let unsettled = found.filter(|(target, found)| !is_settled(target, found));
+        self.last = Some(Checked {
+            desired: reaching.desired.clone(),
+            live: live.clone(),
+            acls,
+            scope: reaching.scope.to_vec(),
+            hosts: reaching.hosts.clone(),
+            unsettled: unsettled.map(|(target, _)| target.path.clone()).collect(),
+        });
+        // Znodes that are gone are forgotten once they are many.
+        if self.read.len() > 2 * (live.len() + OUTSIDE_MAX) {
+            self.read.retain(|path, _| live.find(path).is_some());
+        }
+    }
+
+    /// Makes the next plan check these znodes too.
+    pub fn unsettle(&mut self, paths: impl Iterator<Item = ZnodePath>) {
+        if let Some(last) = &mut self.last {
+            last.unsettled.extend(paths);
+        }
+    }
+
+    /// Makes the next plan check every ACL.
+    pub fn forget_trees(&mut self) {
+        self.last = None;
+    }
+
     /// Returns the ACL of a target, if it need not be read.
     ///
     /// No watch reports ACL versions, so those of a cached tree may be old. Every sync that changes an ACL writes the
     /// state, and after that a remembered difference is not believed.
     pub fn recall(&self, target: &Target, state: Option<DataVersion>) -> Option<&LiveAcl> {
-        let (known, read_at) = self.0.get(&target.path)?;
+        let (known, read_at) = self.read.get(&target.path)?;
         let (czxid, version) = target.live?;
         let is_current = known.czxid == czxid && known.version >= version;
         (is_current && (*read_at == state || known.acl.is_same_as(&target.acl))).then_some(known)
@@ -23,14 +104,6 @@ impl AclMemory {
 
     /// Remembers an ACL that was just read.
     pub fn keep(&mut self, path: ZnodePath, acl: LiveAcl, state: Option<DataVersion>) {
-        self.0.insert(path, (acl, state));
-    }
-
-    /// Forgets the znodes that are no longer among these targets, once they are many.
-    pub fn tidy(&mut self, targets: &[Target]) {
-        if self.0.len() > 2 * targets.len() {
-            let is_target = |path: &ZnodePath| targets.binary_search_by(|it| it.path.cmp(path)).is_ok();
-            self.0.retain(|path, _| is_target(path));
-        }
+        self.read.insert(path, (acl, state));
     }
 }

@@ -79,13 +79,14 @@ impl Reaching<'_> {
     /// Returns the znodes that rules reach, by path, and the places of the rules that match none.
     ///
     /// `acls` has the ACL of each rule, `live` the managed roots, and `outside` what [`Reaching::outside`] names.
+    /// Of the first two trees, `only` these znodes are looked at, if it names any.
     pub fn targets(
         &self,
         acls: &[Arc<Acl>],
         live: &LiveTree,
         outside: &LiveTree,
+        only: Option<&BTreeSet<ZnodePath>>,
     ) -> (Vec<Target>, Vec<usize>) {
-        let mut idle: BTreeSet<usize> = (0..acls.len()).collect();
         let mut targets = Vec::new();
         let ownership = &self.desired.ownership;
         let mut add = |path: ZnodePath, rule: usize, live: Option<(Zxid, i32)>, is_in_scope: bool| {
@@ -99,7 +100,7 @@ impl Reaching<'_> {
                 });
             }
         };
-        for (id, rule) in self.matches(&self.desired.tree, &mut idle) {
+        for (id, rule) in self.matches(&self.desired.tree, only) {
             let path = self.desired.tree.path(id);
             let is_in_scope = self.is_in_scope(&path);
             match live.find(&path).map(|id| live.content(id)) {
@@ -112,7 +113,7 @@ impl Reaching<'_> {
         }
         let trees = [(live, true), (outside, false)];
         for (tree, is_managed) in trees.into_iter().filter(|_| !self.scope.is_empty()) {
-            for (id, rule) in self.matches(tree, &mut idle) {
+            for (id, rule) in self.matches(tree, only.filter(|_| is_managed)) {
                 let (path, node) = (tree.path(id), tree.content(id));
                 let is_other = self.desired.tree.find(&path).is_none()
                     && self.desired.root_of(&path).is_some() == is_managed;
@@ -122,18 +123,26 @@ impl Reaching<'_> {
             }
         }
         targets.sort_by(|one, other| one.path.cmp(&other.path));
-        (targets, idle.into_iter().collect())
+        let is_used = |glob: &Glob| {
+            let mut in_scope = [live, outside].into_iter().filter(|_| !self.scope.is_empty());
+            glob.matches_any(&self.desired.tree, |_| true)
+                || in_scope.any(|tree| glob.matches_any(tree, |_| true))
+        };
+        let idle = (0..acls.len()).filter(|rule| !self.desired.acl_rules[*rule].paths.iter().any(is_used));
+        (targets, idle.collect())
     }
 
-    /// Returns the last rule that matches each node of a tree, and takes those that match any out of `idle`.
-    fn matches<T>(&self, tree: &Tree<T>, idle: &mut BTreeSet<usize>) -> BTreeMap<NodeId, usize> {
+    /// Returns the last rule that matches each node of a tree.
+    fn matches<T>(&self, tree: &Tree<T>, only: Option<&BTreeSet<ZnodePath>>) -> BTreeMap<NodeId, usize> {
+        let only: Option<Vec<_>> =
+            only.map(|paths| paths.iter().filter_map(|path| tree.find(path)).collect());
         let mut matches = BTreeMap::new();
         for (place, rule) in self.desired.acl_rules.iter().enumerate() {
-            let found = rule.paths.iter().flat_map(|glob| glob.find(tree));
-            for id in found.filter(|id| *id != tree.root()) {
-                matches.insert(id, place);
-                idle.remove(&place);
-            }
+            let found = rule
+                .paths
+                .iter()
+                .flat_map(|glob| glob.find_among(tree, only.as_deref()));
+            matches.extend(found.filter(|id| *id != tree.root()).map(|id| (id, place)));
         }
         matches
     }

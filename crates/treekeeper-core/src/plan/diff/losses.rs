@@ -9,7 +9,7 @@ impl Differ<'_> {
     pub(super) fn count_losses(&mut self, step: Step) {
         let pair = match &step {
             Step::Both { desired, live, .. } => Some((*desired, *live)),
-            Step::Desired(_) | Step::Extra(_) | Step::Blocked { .. } => None,
+            Step::Desired(_) | Step::Extra(_) | Step::Blocked { .. } | Step::Leave(_) => None,
         };
         self.losing(None, pair, |differ| differ.walk(vec![step]));
     }

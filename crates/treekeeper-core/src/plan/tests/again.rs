@@ -166,25 +166,23 @@ proptest! {
             prop_assert_eq!(&again, &plan);
             let budget = DeleteBudget { znodes_max: 1, percent_max: 10 };
             prop_assert_eq!(again.over_budget(&budget, None), plan.over_budget(&budget, None));
-            memory.first_digest();
-            let (again, full) = (memory.tree_digest(&desired), TreeDigest::of(&desired));
+            // A mapped tree has no digests.
+            let unhashed = DesiredTree { tree: desired.tree.clone().map(|node| node), ..desired.clone() };
+            let (again, full) = (TreeDigest::of(&desired), TreeDigest::of(&unhashed));
             prop_assert_eq!(again.force(), full.force());
         }
     }
 }
 
 #[test]
-fn what_needs_no_change_is_remembered_until_it_is_edited() {
-    let nodes = [("/a", ""), ("/a/x", "1"), ("/b", ""), ("/b/x", "1")];
+fn a_subtree_below_the_one_root_is_not_compared_again_until_it_is_edited() {
+    let nodes = ["/r", "/r/a", "/r/a/x", "/r/a/y", "/r/b", "/r/b/x", "/r/b/y"].map(|path| (path, "1"));
     let (desired, mut live) = (desired(&nodes, &[]), live(&nodes));
-    let mut memory = Memory::default();
-    let options = DiffOptions::default();
-    assert!(diff_again(&desired, &live, &options, &mut memory).is_empty());
-    assert_eq!(memory.equal(), 2);
-    *live.content_mut(live.find(&ZnodePath::fixed("/a/x")).unwrap()) = live_node(b"2", 9, false);
-    assert_eq!(
-        diff_again(&desired, &live, &options, &mut memory).changes.len(),
-        1
-    );
-    assert_eq!(memory.equal(), 1);
+    let (mut memory, options) = (Memory::default(), DiffOptions::default());
+    assert_eq!(diff_again(&desired, &live, &options, &mut memory).unchanged, 7);
+    // The next plan shows which of the entries it has believed.
+    memory.equal.values_mut().for_each(|equal| equal.unchanged += 100);
+    *live.content_mut(live.find(&ZnodePath::fixed("/r/a/x")).unwrap()) = live_node(b"2", 9, false);
+    let plan = diff_again(&desired, &live, &options, &mut memory);
+    assert_eq!((plan.changes.len(), plan.unchanged), (1, 106));
 }

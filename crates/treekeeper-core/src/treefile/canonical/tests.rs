@@ -190,7 +190,7 @@ proptest! {
 
 #[test]
 fn byte_order_marks_and_line_endings_change_nothing() {
-    use crate::layer::{self, IndexedFile, Rules};
+    use crate::layer::{self, Rules};
 
     let said = |bytes: Vec<u8>| {
         let name = "t.zk".to_owned();
@@ -204,13 +204,7 @@ fn byte_order_marks_and_line_endings_change_nothing() {
             .collect();
         let found: Vec<String> = found.iter().map(Diagnostic::render).collect();
         let formatted = canonical(&files[0], &ParseLimits::default()).ok();
-        let tops = serde_json::to_value(IndexedFile::of(&files[0])).unwrap()["tops"].clone();
-        (
-            nodes,
-            found,
-            formatted.map(|text| text.replace("\r\n", "\n")),
-            tops,
-        )
+        (nodes, found, formatted.map(|text| text.replace("\r\n", "\n")))
     };
     for text in [
         "# é\n/a\n  x = '''1\n2'''\n  day = 2026-01-02\n",

@@ -54,17 +54,17 @@ fn a_sync_of_nothing_asks_the_remote_once() {
 }
 
 #[test]
-fn a_new_commit_is_fetched_and_its_history_asked_for_at_once() {
+fn a_new_commit_is_fetched_and_only_its_own_history_is_walked() {
     let scene = scene();
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let git = |arguments: &[&str]| git_of(&scene, &scene.treekeeper, arguments);
     assert_snapshot!(
         git(&["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree merge-base rev-list"
+        @"cat-file fetch for-each-ref ls-remote ls-tree rev-list"
     );
     assert_snapshot!(
         git(&["sync"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree merge-base rev-list"
+        @"cat-file fetch for-each-ref ls-remote ls-tree rev-list"
     );
     assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
 }

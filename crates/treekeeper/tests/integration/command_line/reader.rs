@@ -67,7 +67,7 @@ fn hints(paths: &[String]) -> ExpectedChildren {
         }
     }
     let hints = ExpectedChildren::default();
-    hints.add(&tree.map(|_| Default::default()));
+    hints.complete(&tree.map(|_| Default::default()));
     hints
 }
 

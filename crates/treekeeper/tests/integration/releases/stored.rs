@@ -34,7 +34,7 @@ struct Cluster {
     session: OtherClient,
     treekeeper: Treekeeper,
     znodes: Vec<Znode>,
-    _repository: Repository,
+    repository: Repository,
 }
 
 impl Cluster {
@@ -62,7 +62,7 @@ impl Cluster {
             connect,
             session,
             znodes,
-            _repository: repository,
+            repository,
         }
     }
 
@@ -113,6 +113,27 @@ fn a_synced_cluster_keeps_its_history_and_takes_the_next_commit() {
         assert_eq!(cluster.history(), json!([[SECOND, "sync"], [FIRST, "sync"]]));
         cluster.json(0, &["rollback", "1"]);
         assert_eq!(cluster.session.json("/shop")["password"], "first-password");
+    }
+}
+
+#[test]
+fn an_upgrade_sets_no_new_version_for_the_same_tree() {
+    for release in Release::all() {
+        let cluster = Cluster::restore(&release, "synced.json");
+        let (repository, sync) = (&cluster.repository, ["sync"]);
+        cluster.treekeeper.configure("bump = 'tree'");
+        repository.point_at(FIRST);
+        for subject in ["The same tree", "Still the same tree"] {
+            repository.commit_index(subject);
+            cluster.json(0, &sync);
+            assert_eq!(cluster.session.json("/hosts")["version"], FIRST);
+        }
+        repository.git(&["read-tree", SECOND]);
+        let changed = repository.commit_index("Another tree");
+        cluster.json(0, &sync);
+        repository.commit_index("That tree again");
+        cluster.json(0, &sync);
+        assert_eq!(cluster.session.json("/hosts")["version"], changed);
     }
 }
 

@@ -1,0 +1,165 @@
+//! The desired tree together with what each file and mount contributes to it, so that the next commit costs only the
+//! files that it changes. A first commit is a change to the empty assembly.
+//!
+//! No text is kept and no error is reported: `None` means that the plain reading decides (`read_plainly`, `mount`).
+
+mod group;
+mod merge;
+#[cfg(test)]
+mod tests;
+#[cfg(test)]
+mod texts;
+mod walk;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub use self::group::MountEdit;
+use self::group::MountGroup;
+use self::merge::Origin;
+use self::walk::{Source, Walk};
+use super::vault::Secrets;
+use super::{Declared, Rules, Vault};
+use crate::model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
+use crate::treefile::{self, SourceFile};
+
+/// A valid commit. A clone shares the trees.
+#[derive(Clone)]
+pub struct Assembly {
+    desired: DesiredTree,
+    files: BTreeMap<Order, Arc<EvaluatedFile>>,
+    mounts: Vec<Arc<MountGroup>>,
+    /// The roots that tree files define.
+    tops: Arc<BTreeMap<Box<str>, RootScope>>,
+    /// The data that hold placeholders of encrypted files.
+    sealed: BTreeMap<ZnodePath, SharedBytes>,
+    secrets: Secrets,
+}
+
+/// The layer of a tree file, whether it is a `.zkx` file, and its name: files are merged in this order.
+type Order = (usize, bool, Arc<str>);
+
+/// A tree file, evaluated alone.
+pub struct EvaluatedFile {
+    name: Arc<str>,
+    tree: Tree<Part>,
+    /// The files that its values name.
+    values: Vec<String>,
+}
+
+/// What a commit changes.
+#[derive(Default)]
+pub struct Edits<'a> {
+    /// The names of all files that were changed, added or removed.
+    pub changed: BTreeSet<&'a str>,
+    /// The tree files among them that still exist, and those that have one of them as a value.
+    pub files: Vec<EvaluatedFile>,
+    /// By the place of the mount among those of [`Assembly::new`].
+    pub mounts: BTreeMap<usize, MountEdit>,
+}
+
+impl EvaluatedFile {
+    /// Evaluates a tree file, with the values in `rules`; `None` if it is invalid.
+    pub fn of(file: &SourceFile, rules: &Rules) -> Option<EvaluatedFile> {
+        let values = treefile::named_files(file).into_iter();
+        Some(EvaluatedFile {
+            name: file.name.as_str().into(),
+            tree: treefile::encode_file(file, &rules.parse_limits, &rules.files)?,
+            values: values.map(|it| it.trim_start_matches("./").to_owned()).collect(),
+        })
+    }
+}
+
+impl Assembly {
+    /// Returns the assembly of no files; its first revision must have the files of each of these mounts.
+    pub fn new(mounts: &[Declared]) -> Assembly {
+        Assembly {
+            desired: DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default()),
+            files: BTreeMap::new(),
+            mounts: MountGroup::all(mounts).into_iter().map(Arc::new).collect(),
+            tops: Arc::default(),
+            sealed: BTreeMap::new(),
+            secrets: Secrets::default(),
+        }
+    }
+
+    /// Returns the tree.
+    pub fn desired(&self) -> &DesiredTree {
+        &self.desired
+    }
+
+    /// Returns the tree files that have one of these files as a value.
+    pub fn with_values<'a>(&'a self, changed: &'a BTreeSet<&str>) -> impl Iterator<Item = &'a str> {
+        let files = self.files.values();
+        let files = files.filter(|file| file.values.iter().any(|value| changed.contains(&**value)));
+        files.map(|file| &*file.name)
+    }
+
+    /// Returns the tree files that define any of these znodes.
+    pub fn writers<'a>(&'a self, paths: &'a [&ZnodePath]) -> impl Iterator<Item = &'a str> {
+        let defines =
+            |tree: &Tree<Part>, path| tree.find(path).is_some_and(|id| tree.content(id).is_defined());
+        let files = self.files.values();
+        let files = files.filter(move |file| paths.iter().any(|path| defines(&file.tree, path)));
+        files.map(|file| &*file.name)
+    }
+
+    /// Returns the assembly of another commit with the same settings; `vault` has sealed the values of its files.
+    pub fn revised(&self, mut edits: Edits<'_>, rules: &Rules, mut vault: Vault) -> Option<Assembly> {
+        let (mut next, limits) = (self.clone(), &rules.layer_limits);
+        next.files
+            .retain(|(.., name), _| !edits.changed.contains(&**name));
+        for file in edits.files {
+            let name = Arc::clone(&file.name);
+            let order = (rules.layers.rank(&name), name.ends_with(".zkx"), name);
+            next.files.insert(order, Arc::new(file));
+        }
+        for group in &mut next.mounts {
+            if group.is_edited(&edits.mounts) {
+                Arc::make_mut(group).edit(&mut edits.mounts, &mut vault, limits)?;
+            }
+        }
+        let (mut tree, mut tops, mut sealed) =
+            (self.desired.tree.clone(), next.tops.clone(), next.sealed.clone());
+        let walk = Walk {
+            sources: &next.sources(self, &Tree::new(Part::Way)),
+            rules,
+            is_first: tree.is_empty(),
+            tree: &mut tree,
+            tops: &mut tops,
+            sealed: (!vault.rules.is_empty()).then_some(&mut sealed),
+        };
+        walk.run()?;
+        tree.tidy();
+        sealed.retain(|path, _| tree.find(path).is_some());
+        let mut desired = DesiredTree::new(tree, Arc::clone(&tops));
+        next.mounts
+            .iter()
+            .for_each(|group| desired.add_mount(group.mounted()));
+        vault.recall(std::mem::take(&mut next.secrets), &edits.changed);
+        (next.desired, next.secrets) = vault.open_at(desired, sealed.clone(), limits).ok()?;
+        (next.tops, next.sealed) = (tops, sealed);
+        Some(next)
+    }
+
+    /// Returns each file and mount of either assembly, in the order in which they are merged.
+    fn sources(&self, older: &Assembly, empty: &Tree<Part>) -> Vec<Source> {
+        let orders: BTreeSet<&Order> = older.files.keys().chain(self.files.keys()).collect();
+        let files = orders.into_iter().map(|order| {
+            let [old, new] =
+                [older, self].map(|it| it.files.get(order).map_or(empty, |file| &file.tree).clone());
+            let (rank, is_zkx) = (order.0, order.1);
+            let origin = Origin::File { rank, is_zkx };
+            Source { origin, old, new }
+        });
+        let groups = older.mounts.iter().zip(&self.mounts).enumerate();
+        let mounts = groups.flat_map(|(group, (old, new))| {
+            old.trees().zip(new.trees()).map(move |(old, new)| Source {
+                origin: Origin::Mount { group },
+                old: old.clone(),
+                new: new.clone(),
+            })
+        });
+        files.chain(mounts).collect()
+    }
+}

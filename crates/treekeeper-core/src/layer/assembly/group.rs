@@ -1,0 +1,180 @@
+//! The mounts at one znode as trees of their own, which are edited file by file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::layer::mounts::{Declared, MountedFile, mount, plan_warnings, strays};
+use crate::layer::{LayerLimits, Vault};
+use crate::model::{
+    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
+};
+use crate::treefile::is_lfs_pointer;
+
+/// The files of one mount that a commit changes, without those that the mount skips.
+#[derive(Default)]
+pub struct MountEdit {
+    /// The files of the commit before that are gone or are written again.
+    pub removed: Vec<String>,
+    /// They have passed [`crate::layer::select`].
+    pub written: Vec<MountedFile>,
+}
+
+/// Mounts that are layers at one znode, the lowest first.
+#[derive(Clone)]
+pub(super) struct MountGroup {
+    layers: Vec<Layer>,
+    warnings: Vec<String>,
+}
+
+#[derive(Clone)]
+struct Layer {
+    /// Its place among the mounts of the commit.
+    place: usize,
+    declared: Declared,
+    /// Of `leaves` mounts, the first layer's tree has the keys of all.
+    tree: Tree<Part>,
+    /// The file of a `leaves` mount: it is merged again when that of another layer changes.
+    file: Vec<MountedFile>,
+    strays: BTreeSet<String>,
+}
+
+impl MountGroup {
+    /// Returns the groups of these mounts, without files, sorted by their znodes.
+    pub fn all(mounts: &[Declared]) -> Vec<MountGroup> {
+        let layer = |(place, declared): (usize, &Declared)| Layer {
+            place,
+            declared: declared.clone(),
+            tree: Tree::new(Part::Way),
+            file: Vec::new(),
+            strays: BTreeSet::new(),
+        };
+        let mut layers: Vec<Layer> = mounts.iter().enumerate().map(layer).collect();
+        layers.sort_by(|one, other| one.declared.mount.at.cmp(&other.declared.mount.at));
+        let groups = layers.chunk_by(|below, above| below.declared.is_layer_below(&above.declared));
+        let group = |layers: &[Layer]| MountGroup {
+            layers: layers.to_vec(),
+            warnings: Vec::new(),
+        };
+        groups.map(group).collect()
+    }
+
+    /// Returns the tree of each layer.
+    pub fn trees(&self) -> impl Iterator<Item = &Tree<Part>> {
+        self.layers.iter().map(|layer| &layer.tree)
+    }
+
+    /// Returns it as a desired tree lists it.
+    pub fn mounted(&self) -> Mounted {
+        let mount = &self.layers[self.layers.len() - 1].declared.mount;
+        Mounted {
+            at: mount.at.clone(),
+            trims: mount.trim,
+            warnings: self.warnings.clone(),
+        }
+    }
+
+    /// Returns whether any of these edits is for it.
+    pub fn is_edited(&self, edits: &BTreeMap<usize, MountEdit>) -> bool {
+        self.layers.iter().any(|layer| edits.contains_key(&layer.place))
+    }
+
+    /// Takes its own edits out of `edits` and applies them; `None` if the result may be invalid.
+    pub fn edit(
+        &mut self,
+        edits: &mut BTreeMap<usize, MountEdit>,
+        vault: &mut Vault,
+        limits: &LayerLimits,
+    ) -> Option<()> {
+        let layout = self.layers[0].declared.mount.layout;
+        for layer in &mut self.layers {
+            match (edits.remove(&layer.place), layout) {
+                (None, _) => {}
+                (Some(edit), Layout::Files) => layer.edit(edit, vault, limits)?,
+                (Some(edit), Layout::Leaves) => layer.file = Some(edit.written).filter(|it| it.len() == 1)?,
+            }
+        }
+        if layout == Layout::Leaves {
+            return self.read_leaves(vault, limits);
+        }
+        let warning = |it: &Layer| strays::warning(&it.declared, it.strays.iter().map(String::as_str));
+        self.warnings = plan_warnings(&self.layers.iter().filter_map(warning).collect::<Vec<_>>());
+        Some(())
+    }
+
+    fn read_leaves(&mut self, vault: &mut Vault, limits: &LayerLimits) -> Option<()> {
+        let layers = self
+            .layers
+            .iter()
+            .map(|it| (it.declared.clone(), it.file.clone()));
+        let sealed = layers.map(|mut layer| vault.seal_mount(&mut layer, limits).ok().map(|()| layer));
+        let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
+        let (mut alone, _) = mount(empty, sealed.collect::<Option<_>>()?, limits).ok()?;
+        let Mounted { at, warnings, .. } = alone.mounted.pop()?;
+        let mut tree = alone.tree.map(|node| Part::File(node.data));
+        for above in std::iter::successors(at.parent(), ZnodePath::parent) {
+            *tree.content_mut(tree.find(&above)?) = Part::Way;
+        }
+        (self.layers[0].tree, self.warnings) = (tree, warnings);
+        Some(())
+    }
+}
+
+impl Layer {
+    fn edit(&mut self, edit: MountEdit, vault: &mut Vault, limits: &LayerLimits) -> Option<()> {
+        for path in &edit.removed {
+            self.remove(vault.plain_path(&self.declared, path))?;
+        }
+        let mut sealed = (self.declared.clone(), edit.written);
+        vault.seal_mount(&mut sealed, limits).ok()?;
+        let at = &sealed.0.mount.at;
+        let above = at.parent()?;
+        let above = above.names().fold(self.tree.root(), |id, name| {
+            self.tree.child_or(id, name, Part::Way)
+        });
+        sealed
+            .1
+            .into_iter()
+            .try_for_each(|file| self.add(above, at.name(), file))?;
+        self.tree.tidy();
+        // A mount without files is an error.
+        self.tree.find(at).map(drop)
+    }
+
+    /// Adds a file of the mount whose znode is `top` below `above`; `None` if its name is taken.
+    fn add(&mut self, above: NodeId, top: &str, MountedFile { path, data }: MountedFile) -> Option<()> {
+        let (tree, mut parent, mut name) = (&mut self.tree, above, top);
+        for next in path.split('/').filter(|name| !name.is_empty()) {
+            let is_reserved = name == NODE_DATA_FILE && parent != above;
+            (parent, name) = (tree.child_or(parent, name, Part::Directory(None)), next);
+            (!is_reserved && matches!(tree.content(parent), Part::Directory(_))).then_some(())?;
+        }
+        (!is_lfs_pointer(&data)).then_some(())?;
+        if name == NODE_DATA_FILE && parent != above {
+            let old = std::mem::replace(tree.content_mut(parent), Part::Directory(Some(data)));
+            (old == Part::Directory(None)).then_some(())?;
+        } else {
+            tree.child(parent, name).is_none().then_some(())?;
+            tree.add(parent, name, Part::File(data));
+        }
+        self.strays
+            .extend(strays::pattern(&path).is_some().then_some(path));
+        Some(())
+    }
+
+    /// Removes a file, and the directories that are empty without it.
+    fn remove(&mut self, path: &str) -> Option<()> {
+        self.strays.remove(path);
+        let (tree, mut names) = (&mut self.tree, path.split('/').filter(|name| !name.is_empty()));
+        let mut id = tree.find(&self.declared.mount.at)?;
+        id = names.try_fold(id, |id, name| match name {
+            NODE_DATA_FILE => Some(id),
+            name => tree.child(id, name),
+        })?;
+        *tree.content_mut(id) = Part::Directory(None);
+        while *tree.content(id) == Part::Directory(None) && tree.children(id).is_empty() {
+            tree.detach(id);
+            id = tree.parent(id);
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,98 @@
+//! Merges what several sources say about one znode, as `join` and `mount` do for whole files.
+
+use std::collections::BTreeMap;
+
+use crate::model::{Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json};
+
+/// What kind of source something is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    File {
+        rank: usize,
+        is_zkx: bool,
+    },
+    /// The mounts of one group are layers at the same znode.
+    Mount {
+        group: usize,
+    },
+}
+
+/// Returns the data of a znode from its parts, in the order of their sources; `None` if they may conflict.
+pub(super) fn data<'a>(
+    parts: impl Iterator<Item = (Origin, &'a Part)> + Clone,
+    overlay: Overlay,
+) -> Option<SharedBytes> {
+    let (mut last, mut mounted, mut needs_definition) = (None, None, false);
+    for (origin, part) in parts.clone() {
+        match (origin, part) {
+            (Origin::File { .. }, Part::Way) => needs_definition = true,
+            (Origin::Mount { .. }, Part::Way) => {}
+            // Only an overlay may define a znode again.
+            (
+                Origin::File {
+                    rank: 0,
+                    is_zkx: false,
+                },
+                _,
+            ) if last.is_some() => return None,
+            (Origin::File { .. }, part) => last = Some(part),
+            (Origin::Mount { group }, part) => {
+                let (first, data) = mounted.get_or_insert((group, SharedBytes::default()));
+                (*first == group).then_some(())?;
+                if let Part::File(own) | Part::Directory(Some(own)) = part {
+                    *data = own.clone();
+                }
+            }
+        }
+    }
+    let Some(last) = last else {
+        return (!needs_definition).then(|| mounted.map(|(_, data)| data).unwrap_or_default());
+    };
+    mounted.is_none().then_some(())?;
+    let is_blank = |part: &Part| matches!(part, Part::Properties(data) if **data == *b"{}");
+    let counts = |(_, part): &(Origin, &Part)| match overlay {
+        Overlay::Merge => part.is_defined() && !is_blank(part),
+        Overlay::Replace => std::ptr::eq(*part, last),
+    };
+    let counted = parts.filter(counts);
+    let mut others = counted.clone().map(|(_, part)| part);
+    match (others.next().unwrap_or(last), others.next()) {
+        (Part::Properties(data) | Part::Bytes(data), None) => Some(data.clone()),
+        _ => merged(counted),
+    }
+}
+
+/// Returns the properties of all parts together; `None` if two overlays of one layer may differ in one.
+fn merged<'a>(parts: impl Iterator<Item = (Origin, &'a Part)>) -> Option<SharedBytes> {
+    let mut all: BTreeMap<Text, (Value, Option<usize>)> = BTreeMap::new();
+    for (origin, part) in parts {
+        let layer = match origin {
+            Origin::File { rank, is_zkx } if rank > 0 || is_zkx => Some(rank),
+            _ => None,
+        };
+        for (key, value) in entries(part)? {
+            // JSON does not tell a byte string from a text.
+            let is_ambiguous = key == "string_value" && matches!(value, Value::String(_));
+            let conflicts = |(other, of): &(Value, _)| *of == layer && (is_ambiguous || *other != value);
+            if all.get(&key).is_some_and(conflicts) {
+                return None;
+            }
+            all.insert(key, (value, layer));
+        }
+    }
+    let entries = all.into_iter().map(|(key, (value, _))| (key, value));
+    Some(encode(&Properties::from_entries(entries.collect())).ok()?.into())
+}
+
+/// Returns the properties of a part; `None` if decoding loses anything.
+fn entries(part: &Part) -> Option<Vec<(Text, Value)>> {
+    match part {
+        Part::Bytes(bytes) => Some(vec![(Text::from("string_value"), Value::Bytes(bytes[..].into()))]),
+        Part::Properties(json) | Part::Lone(json) => {
+            let (entries, mut again) = (decode(json).into_properties().into_entries(), Vec::new());
+            write_json(&Value::Object(entries.clone()), &mut again);
+            (again == **json).then_some(entries)
+        }
+        Part::Way | Part::Directory(_) | Part::File(_) => None,
+    }
+}

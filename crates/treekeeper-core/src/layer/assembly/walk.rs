@@ -1,0 +1,220 @@
+//! Walks the paths at which any source has changed, and writes what the sources say there into the desired tree.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::merge::{self, Origin};
+use crate::layer::{Rules, vault};
+use crate::model::{
+    DesiredNode, NodeId, Overlay, Pair, Part, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
+};
+
+/// A tree file or a mount, before and after a commit.
+pub(super) struct Source {
+    pub origin: Origin,
+    pub old: Tree<Part>,
+    pub new: Tree<Part>,
+}
+
+/// The origin of files that are no overlays.
+const BASE: Origin = Origin::File {
+    rank: 0,
+    is_zkx: false,
+};
+
+/// The sources, and what is updated from them.
+pub(super) struct Walk<'a> {
+    pub sources: &'a [Source],
+    pub rules: &'a Rules,
+    /// Whether the tree is new.
+    pub is_first: bool,
+    pub tree: &'a mut Tree<DesiredNode>,
+    pub tops: &'a mut Arc<BTreeMap<Box<str>, RootScope>>,
+    /// `None` if no file is encrypted.
+    pub sealed: Option<&'a mut BTreeMap<ZnodePath, SharedBytes>>,
+}
+
+/// A source that has or had a znode: the znode's name, the source's place, and its nodes.
+type Writer<'a> = (&'a str, usize, Pair);
+
+/// A znode whose children are to be updated.
+struct Visit<'a> {
+    id: NodeId,
+    writers: Vec<Writer<'a>>,
+    /// Whether unchanged znodes below it are checked too.
+    is_all: bool,
+    /// The place of the overlay from which on it exists; `None` if it needs none.
+    since: Option<usize>,
+    depth: usize,
+    path_bytes: usize,
+}
+
+impl<'a> Walk<'a> {
+    /// Updates the tree; `None` if the sources may be invalid together.
+    pub(super) fn run(mut self) -> Option<()> {
+        let (root, limits) = (self.tree.root(), &self.rules.layer_limits);
+        let (old, new) = (Some(root), Some(root));
+        let mut stack = vec![Visit {
+            id: root,
+            writers: (0..self.sources.len())
+                .map(|it| ("", it, Pair { old, new }))
+                .collect(),
+            is_all: self.is_first,
+            since: None,
+            depth: 0,
+            path_bytes: 0,
+        }];
+        while let Some(visit) = stack.pop() {
+            let mut has_grown = false;
+            for writers in self
+                .changed_children(&visit)
+                .chunk_by(|one, other| one.0 == other.0)
+            {
+                has_grown |= writers.iter().all(|(.., pair)| pair.old.is_none());
+                stack.extend(self.update(&visit, writers)?);
+            }
+            let names = self
+                .tree
+                .children(visit.id)
+                .map(|child| self.tree.name(child).len());
+            (!has_grown || names.sum::<usize>() <= limits.child_names_bytes).then_some(())?;
+        }
+        (self.tree.len() <= limits.znodes).then_some(())
+    }
+
+    /// Returns all writers of the children that any writer has changed, by name.
+    fn changed_children(&self, visit: &Visit<'a>) -> Vec<Writer<'a>> {
+        let sources = self.sources;
+        let children = |(_, source, pair): Writer<'a>| {
+            let pairs = sources[source].new.pairs(&sources[source].old, pair);
+            pairs.map(move |(name, pair)| (name, source, pair))
+        };
+        let is_changed_below = |(_, source, pair): &Writer<'_>| {
+            visit.is_all || !sources[*source].new.is_same_below(&sources[*source].old, *pair)
+        };
+        let is_changed = |it: &Writer<'_>| is_changed_below(it) || self.old_part(it) != self.new_part(it);
+        let changed = visit.writers.iter().copied().filter(is_changed_below);
+        let mut below: Vec<_> = changed.flat_map(children).filter(is_changed).collect();
+        if visit.writers.len() > 1 && !visit.is_all {
+            let mut names: Vec<&str> = below.drain(..).map(|(name, ..)| name).collect();
+            names.sort_unstable();
+            names.dedup();
+            for writer @ (_, source, pair) in visit.writers.iter().copied() {
+                let Source { old, new, .. } = &sources[source];
+                // Of the two lists, the shorter one is searched for in the other.
+                if pair.new.is_none_or(|id| new.children(id).len() <= names.len()) {
+                    below.extend(children(writer).filter(|(name, ..)| names.binary_search(name).is_ok()));
+                    continue;
+                }
+                below.extend(names.iter().filter_map(|name| {
+                    let [old, new] =
+                        [(old, pair.old), (new, pair.new)].map(|(tree, id)| tree.child(id?, name));
+                    old.or(new).map(|_| (*name, source, Pair { old, new }))
+                }));
+            }
+        }
+        below.sort_by_key(|(name, ..)| *name);
+        below
+    }
+
+    fn old_part(&self, (_, source, pair): &Writer<'_>) -> Option<&'a Part> {
+        Some(self.sources[*source].old.content(pair.old?))
+    }
+
+    fn new_part(&self, (_, source, pair): &Writer<'_>) -> Option<&'a Part> {
+        Some(self.sources[*source].new.content(pair.new?))
+    }
+
+    /// Updates one child; returns it if anything below it may have changed.
+    fn update(&mut self, parent: &Visit<'a>, writers: &[Writer<'a>]) -> Option<Option<Visit<'a>>> {
+        let (name, sources, limits) = (writers[0].0, self.sources, &self.rules.layer_limits);
+        let defines = |it: &&Writer<'_>| self.new_part(it).is_some_and(Part::is_defined);
+        let mut definers = writers.iter().filter(defines).map(|(_, source, _)| *source);
+        let (first, second) = (definers.next(), definers.next());
+        if parent.depth == 0 {
+            self.set_scope(name, first.map(|first| sources[first].origin))?;
+        }
+        let known = self.tree.child(parent.id, name);
+        if writers.iter().all(|(.., pair)| pair.new.is_none()) {
+            known.into_iter().for_each(|id| self.tree.detach(id));
+            return Some(None);
+        }
+        // An overlay's node whose parent comes from a later overlay waits for it, which may change the order of merging.
+        let since = first.filter(|first| sources[*first].origin != BASE);
+        if first.is_some()
+            && since < parent.since
+            && (since.is_none() || second.is_some_and(|it| Some(it) <= parent.since))
+        {
+            return None;
+        }
+        let parts = writers
+            .iter()
+            .filter_map(|it| Some((sources[it.1].origin, self.new_part(it)?)));
+        let data = merge::data(parts, self.rules.overlay)?;
+        let (depth, path_bytes) = (parent.depth + 1, parent.path_bytes + 1 + name.len());
+        if depth > limits.depth || path_bytes > limits.path_bytes || data.len() > limits.node_data_bytes {
+            return None;
+        }
+        let id = self.write(parent.id, name, known, data);
+        let has_children = |(_, source, pair): &Writer<'_>| {
+            let Source { old, new, .. } = &sources[*source];
+            [(old, pair.old), (new, pair.new)]
+                .iter()
+                .any(|(tree, id)| id.is_some_and(|id| !tree.children(id).is_empty()))
+        };
+        let defined = |it: &&Writer<'_>| self.old_part(it).is_some_and(Part::is_defined);
+        Some(writers.iter().any(has_children).then(|| Visit {
+            id,
+            writers: writers.to_vec(),
+            is_all: parent.is_all || writers.iter().find(defined).map(|it| it.1) != first,
+            since: since.max(parent.since),
+            depth,
+            path_bytes,
+        }))
+    }
+
+    /// Records how far the files reach at a top-level znode, given the first one that defines it.
+    fn set_scope(&mut self, name: &str, first: Option<Origin>) -> Option<()> {
+        let scope = first.map(|origin| match (origin, self.rules.overlay) {
+            (Origin::File { is_zkx: false, .. }, _) => RootScope::Trim,
+            (_, Overlay::Replace) => RootScope::Keep,
+            (_, Overlay::Merge) => RootScope::Add,
+        });
+        match scope {
+            _ if self.tops.get(name) == scope.as_ref() => {}
+            Some(_) if RESERVED_ROOTS.contains(&name) => return None,
+            Some(scope) => drop(Arc::make_mut(self.tops).insert(name.into(), scope)),
+            None => drop(Arc::make_mut(self.tops).remove(name)),
+        }
+        Some(())
+    }
+
+    /// Sets the data of a znode, unless it has them: an unchanged subtree must keep its stamp and its digest.
+    fn write(&mut self, parent: NodeId, name: &str, known: Option<NodeId>, data: SharedBytes) -> NodeId {
+        let mut was_sealed = None;
+        if let Some(sealed) = &mut self.sealed {
+            if vault::has_placeholder(&data) {
+                was_sealed = sealed.insert(self.tree.path(parent).join(name), data.clone());
+            } else if let Some(id) = known {
+                was_sealed = sealed.remove(&self.tree.path(id));
+            }
+        }
+        // A single changed value must not keep the buffer of its whole file in memory.
+        let node = || DesiredNode {
+            data: if self.is_first {
+                data.clone()
+            } else {
+                data[..].into()
+            },
+        };
+        match known {
+            None => self.tree.add(parent, name, node()),
+            Some(id) => {
+                if *was_sealed.as_ref().unwrap_or(&self.tree.content(id).data) != data {
+                    *self.tree.content_mut(id) = node();
+                }
+                id
+            }
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! What a single file or mount says about a znode, before all of them are merged.
+
+use super::SharedBytes;
+
+/// One source's contribution to a znode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// Nothing: the znode only leads to one that the source defines.
+    Way,
+    /// The properties of a tree file, as canonical JSON.
+    Properties(SharedBytes),
+    /// A lone `string_value` that is a byte string.
+    Bytes(SharedBytes),
+    /// Any other lone `string_value`, as a JSON object: what is stored depends on the other files.
+    Lone(SharedBytes),
+    /// A mounted directory, with the bytes of its data file if it has one.
+    Directory(Option<SharedBytes>),
+    /// A mounted file, or a key of one.
+    File(SharedBytes),
+}
+
+impl Part {
+    /// Returns whether a tree file defines the znode.
+    pub fn is_defined(&self) -> bool {
+        matches!(self, Part::Properties(_) | Part::Bytes(_) | Part::Lone(_))
+    }
+}

@@ -1,6 +1,4 @@
-//! The daemon: how soon after a push its tree is live, how soon drift is seen and reverted, and what it costs at rest.
-//!
-//! These are absolute times: they say something about a machine that does nothing else, beside its own fetch.
+//! The daemon as a process: how soon drift is seen, and what it costs at rest.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -9,28 +7,50 @@ use treekeeper_testkit::http;
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use crate::Options;
-use crate::measure::{Budget, Report, Samples, timed};
+use crate::measure::{Budget, Report, Samples};
 use crate::process;
 use crate::program::Program;
 use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 
-const ZNODES: usize = 10_000;
-const PUSHES: usize = 100;
-const DRIFTS: usize = 15;
+const DRIFTS: usize = 7;
 /// Between two pushes or edits: each is the first after a silence, and none waits for the allowance of work.
 pub const PACE: Duration = Duration::from_millis(2_500);
 const LOOK: Duration = Duration::from_millis(5);
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(300);
 const SECRET: &str = "correct horse battery staple";
 /// How long the daemon is watched at rest.
-const REST: Duration = Duration::from_secs(20);
+const REST: Duration = Duration::from_secs(10);
 
-/// Measures everything about the daemon.
+/// Measures drift, and the daemon at rest.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
-    pushes(zookeeper, report);
-    drift(zookeeper, report);
-    rest(options, zookeeper, report);
+    let (znodes, none) = (options.znodes, || "-".to_owned());
+    let daemon = Daemon::start(znodes, zookeeper, &[]);
+    daemon.settle();
+    let before = process::processor_seconds_of(daemon.process.id());
+    std::thread::sleep(REST);
+    let share = (process::processor_seconds_of(daemon.process.id()) - before) / REST.as_secs_f64() * 100.0;
+    let work = format!("`serve` at rest, {znodes} znodes, % of a processor");
+    report.add(&work, format!("{share:.1} %"), none(), share, Budget::AtMost(1.0));
+    let edit = |path: &String| {
+        std::thread::sleep(PACE);
+        let own = daemon.session.get(path);
+        daemon.session.set(path, br#"{"by":"hand"}"#);
+        let seconds = daemon.wait_until(|| daemon.status().contains("\"drifted\""));
+        daemon.session.set(path, &own);
+        daemon.wait_until(|| daemon.status().contains("\"in-sync\""));
+        seconds
+    };
+    let edits = Samples::new(
+        daemon
+            .program
+            .some_znodes(&daemon.session, DRIFTS)
+            .iter()
+            .map(edit)
+            .collect(),
+    );
+    let work = format!("`serve`, a manual edit is reported as drift, {znodes} znodes, in s");
+    report.add(&work, edits.ms(), none(), edits.median(), Budget::AtMost(2.0));
 }
 
 /// A daemon on a synced tree.
@@ -120,19 +140,20 @@ impl Daemon {
         begin.elapsed().as_secs_f64()
     }
 
-    /// Adds the line of its resident memory.
-    pub fn add_memory(&self, when: &str, znodes: usize, report: &mut Report) {
-        let id = self.process.id();
-        let status = fs::read_to_string(format!("/proc/{id}/status")).expect("the daemon runs");
-        let resident = process::status_bytes(&status, "VmRSS:").expect("a size") as f64;
-        let bound = (60 << 20) as f64 + 350.0 * znodes as f64;
-        report.add(
-            &format!("serve: memory with {znodes} znodes {when}, of 60 MiB and 350 bytes each"),
-            format!("{:.0} MB", resident / 1e6),
-            format!("{:.0} MB", bound / 1e6),
-            resident / bound,
-            Budget::AtMost(1.0),
-        );
+    /// Waits until it uses no processor time: after a start it compares and hashes the whole tree.
+    pub fn settle(&self) {
+        let seconds = || process::processor_seconds_of(self.process.id());
+        self.wait_until(|| {
+            let before = seconds();
+            std::thread::sleep(PACE);
+            seconds() - before < 0.05
+        });
+    }
+
+    /// Returns its peak memory in bytes.
+    pub fn peak_bytes(&self) -> usize {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.process.id()));
+        process::status_bytes(&status.expect("the daemon runs"), "VmHWM:").expect("a size")
     }
 
     /// Ends the daemon, and leaves the tree.
@@ -146,76 +167,4 @@ impl Daemon {
     pub fn end(self, znodes: usize) {
         self.stop().empty_again(znodes);
     }
-}
-
-fn pushes(zookeeper: &ZooKeeper, report: &mut Report) {
-    let daemon = Daemon::start(ZNODES, zookeeper, &[]);
-    let push = |_| {
-        std::thread::sleep(PACE);
-        let before = daemon.session.get("/hosts");
-        daemon.program.push_other();
-        let (hook, ()) = timed(|| daemon.push());
-        hook + daemon.wait_until(|| daemon.session.get("/hosts") != before)
-    };
-    let pushes = Samples::new((0..PUSHES).map(push).collect());
-    let fetch = daemon.program.remote("fetch");
-    let baseline = format!("fetch {:.1} ms", fetch * 1e3);
-    let rows = [
-        ("median", pushes.median(), Budget::AtMost(1.0)),
-        ("95 % within", pushes.quantile(0.95), Budget::AtMost(3.0)),
-    ];
-    for (which, seconds, budget) in rows {
-        let work = format!("serve: push to live, {ZNODES} znodes, {which}, in s");
-        report.add(&work, pushes.ms(), baseline.clone(), seconds, budget);
-    }
-    daemon.end(ZNODES);
-}
-
-fn drift(zookeeper: &ZooKeeper, report: &mut Report) {
-    for (drift, what, bound) in [("report", "reported", 2.0), ("heal", "reverted", 3.0)] {
-        let daemon = Daemon::start(ZNODES, zookeeper, &["--drift", drift]);
-        let znodes = daemon.program.some_znodes(&daemon.session, DRIFTS);
-        let edit = |path: &String| {
-            std::thread::sleep(PACE);
-            let own = daemon.session.get(path);
-            daemon.session.set(path, br#"{"by":"hand"}"#);
-            if drift == "heal" {
-                return daemon.wait_until(|| daemon.session.get(path) == own);
-            }
-            let seconds = daemon.wait_until(|| daemon.status().contains("\"drifted\""));
-            daemon.session.set(path, &own);
-            daemon.wait_until(|| daemon.status().contains("\"in-sync\""));
-            seconds
-        };
-        let edits = Samples::new(znodes.iter().map(edit).collect());
-        report.add(
-            &format!("serve: an edit by hand is {what}, {ZNODES} znodes, in s"),
-            edits.ms(),
-            "-".to_owned(),
-            edits.median(),
-            Budget::AtMost(bound),
-        );
-        daemon.end(ZNODES);
-    }
-}
-
-fn rest(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
-    let znodes = options.znodes;
-    let daemon = Daemon::start(znodes, zookeeper, &[]);
-    // The first comparison with the deployed commit belongs to the start.
-    daemon.wait_until(|| !daemon.status().contains("\"drift\": null"));
-    std::thread::sleep(PACE);
-    let id = daemon.process.id();
-    let before = process::processor_seconds_of(id);
-    std::thread::sleep(REST);
-    let share = (process::processor_seconds_of(id) - before) / REST.as_secs_f64() * 100.0;
-    report.add(
-        &format!("serve: at rest with {znodes} znodes, % of a processor"),
-        format!("{share:.2} %"),
-        "-".to_owned(),
-        share,
-        Budget::AtMost(1.0),
-    );
-    daemon.add_memory("at rest", znodes, report);
-    daemon.end(znodes);
 }

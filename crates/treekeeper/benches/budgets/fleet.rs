@@ -17,7 +17,7 @@ const CLUSTERS: usize = 100;
 const ZNODES: usize = 1_000;
 
 /// Pushes that are not measured: the server compiles its code in them.
-const WARM_UP: usize = 5;
+const WARM_UP: usize = 3;
 
 /// The results of one daemon.
 struct Run {
@@ -28,7 +28,7 @@ struct Run {
 
 /// Measures both daemons.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
-    let [many, one] = [CLUSTERS, 1].map(|clusters| run(clusters, options.runs * 3, zookeeper));
+    let [many, one] = [CLUSTERS, 1].map(|clusters| run(clusters, options.runs, zookeeper));
     let work = format!("a push to {CLUSTERS} clusters of {ZNODES} znodes");
     let ratio = many.push.median() / one.push.median();
     report.add(

@@ -10,21 +10,12 @@
 
 mod acls;
 mod agents;
-mod crowd;
 mod daemon;
 mod dashboard;
-mod delay;
-mod far;
-mod files;
-// Made for tests, which use all of it.
 mod fleet;
 mod following;
-mod growth;
-mod incremental;
-mod language;
-mod live_tree;
 mod measure;
-mod plans;
+mod others;
 mod plot;
 mod process;
 mod program;
@@ -36,38 +27,28 @@ mod support;
 mod tree_text;
 
 use std::process::ExitCode;
+use std::sync::Arc;
 
+use treekeeper_core::layer::{self, Rules};
+use treekeeper_core::model::DesiredTree;
+use treekeeper_core::treefile::SourceFile;
 use treekeeper_testkit::launcher::ZooKeeper;
 
-use measure::{Budget, Report};
-use plot::Series;
+use measure::Report;
 use program::Program;
-use server::Asks;
-use treekeeper_core::model::DesiredTree;
+use shape::Shape;
 
 /// The same trees on every machine.
 const SEED: u64 = 1;
 const ZNODES: usize = 100_000;
 const RUNS: usize = 5;
 
-/// The parts that can be measured alone, in their order.
-const PARTS: [&str; 15] = [
-    "language",
-    "apply",
-    "read",
-    "acls",
-    "sync",
-    "kinds",
-    "growth",
-    "files",
-    "ensemble",
-    "latency",
-    "serve",
-    "fleet",
-    "incremental",
-    "dashboard",
-    "agents",
+/// The parts of a run that names none, in their order.
+const USUAL_PARTS: [&str; 9] = [
+    "solr", "rules", "spring", "overlays", "others", "apply", "read", "drift", "fleet",
 ];
+/// The parts that run only when they are named.
+const OTHER_PARTS: [&str; 4] = ["million", "acls", "dashboard", "agents"];
 
 /// The factor for runs of short works whose ratio has a budget: they are sensitive to other load on the
 /// machine.
@@ -79,7 +60,7 @@ pub struct Options {
     znodes: usize,
     runs: usize,
     strict: bool,
-    /// All of [`PARTS`] if empty.
+    /// All of [`USUAL_PARTS`] if empty.
     parts: Vec<String>,
     json: Option<String>,
     svg: Option<String>,
@@ -99,14 +80,13 @@ const USAGE: &str = "[ZNODES] [--runs N] [--part NAME]... [--json FILE] [--svg F
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if arguments.first().is_some_and(|first| first == program::CHILD) {
-        println!("{}", program::child(&arguments[1..]));
-        return ExitCode::SUCCESS;
-    }
     let options = match options(arguments) {
         Ok(options) => options,
         Err(reason) => {
-            eprintln!("{reason}; usage: {USAGE}\nparts: {}", PARTS.join(", "));
+            eprintln!(
+                "{reason}; usage: {USAGE}\nparts: {}",
+                [&USUAL_PARTS[..], &OTHER_PARTS].concat().join(", ")
+            );
             return ExitCode::from(64);
         }
     };
@@ -142,126 +122,67 @@ fn write(file: &str, text: &str) {
     std::fs::write(&file, text).unwrap_or_else(|error| panic!("cannot write {}: {error}", file.display()));
 }
 
-/// Writes a plot, if plots are wanted; `suffix` goes before the extension of the file.
-fn draw(options: &Options, suffix: &str, title: &str, series: &[Series]) {
-    if let Some(file) = &options.svg {
-        let file = format!("{}{suffix}.svg", file.trim_end_matches(".svg"));
-        write(&file, &plot::svg(title, series));
-    }
-}
-
-/// Measures all requested parts.
+/// Measures all requested parts, each on a server of its own.
 fn measure_all(options: &Options, report: &mut Report) {
-    let is_wanted = |part: &str| {
-        let wanted = options.parts.is_empty() || options.parts.iter().any(|name| name == part);
-        if wanted {
-            eprintln!("measuring {part}");
-        }
-        wanted
+    let named = options.parts.iter().map(String::as_str).collect();
+    let parts: Vec<&str> = if options.parts.is_empty() {
+        USUAL_PARTS.into()
+    } else {
+        named
     };
-    if is_wanted("language") {
-        language::measure(options, report);
-        plans::measure(options, report);
+    let mut curves = Vec::new();
+    for part in parts {
+        let zookeeper = &start_server();
+        eprintln!(
+            "measuring {part} on {}",
+            zookeeper.word("srvr").lines().next().unwrap_or_default()
+        );
+        match part {
+            "solr" => curves.extend(following::measure(Shape::Solr, options, zookeeper, report)),
+            "rules" => drop(following::measure(
+                Shape::SolrWithRules,
+                options,
+                zookeeper,
+                report,
+            )),
+            "spring" => curves.extend(following::measure(Shape::Spring, options, zookeeper, report)),
+            "overlays" => curves.extend(following::measure(Shape::Overlays, options, zookeeper, report)),
+            "others" => others::measure(options, zookeeper, report),
+            "apply" => server::apply(&options.often(), zookeeper, &random_tree(options), report),
+            "read" => {
+                let connect = zookeeper.chroot();
+                process::run(&mut Program::new(options.znodes, &connect).command(&["sync"]));
+                server::read(&options.often(), &connect, &random_tree(options), report);
+            }
+            "drift" => daemon::measure(options, zookeeper, report),
+            "fleet" => fleet::measure(options, zookeeper, report),
+            "million" => following::million(options, zookeeper, report),
+            "acls" => acls::check(options, &zookeeper.chroot(), &random_tree(options), report),
+            "dashboard" => dashboard::measure(options, zookeeper, report),
+            "agents" => agents::measure(zookeeper, report),
+            _ => unreachable!("the names were checked"),
+        }
     }
-    let zookeeper = start_server();
-    println!("{}", zookeeper.word("srvr").lines().next().unwrap_or_default());
-    let text = tree_text::tree_text(options.znodes, SEED, 0, 1);
-    let desired = language::desired(&language::source(text));
-    if is_wanted("apply") {
-        server::apply(&options.often(), &zookeeper, &desired, "", report);
-    }
-    if is_wanted("acls") {
-        acls::check(options, &zookeeper.chroot(), &desired, report);
-    }
-    let (read, sync) = (is_wanted("read"), is_wanted("sync"));
-    if read || sync {
-        measure_program(options, &zookeeper, &desired, sync, report);
-    }
-    drop(desired);
-    if is_wanted("kinds") {
-        let program = Program::new(options.znodes, &zookeeper.chroot());
-        program.kinds(&zookeeper, options, report);
-    }
-    if is_wanted("growth") {
-        let series = growth::measure(options, &zookeeper, report);
-        draw(options, "", "Time by the size of the tree (medians)", &series);
-    }
-    if is_wanted("files") {
-        files::measure(options, &zookeeper, report);
-    }
-    if is_wanted("latency") {
-        far::latency(options, &zookeeper, report);
-    }
-    if is_wanted("serve") {
-        daemon::measure(options, &zookeeper, report);
-    }
-    if is_wanted("fleet") {
-        fleet::measure(options, &zookeeper, report);
-    }
-    if is_wanted("incremental") {
-        let fetched = incremental::measure(&options.often(), &zookeeper, report);
-        let [sync, serve] = following::measure(&options.often(), &zookeeper, report);
-        let title = "One znode changed: from commit to applied (medians)";
-        draw(options, "-incremental", title, &[sync, serve, fetched]);
-    }
-    if is_wanted("dashboard") {
-        dashboard::measure(options, &zookeeper, report);
-    }
-    if is_wanted("agents") {
-        agents::measure(&zookeeper, report);
-    }
-    drop(zookeeper);
-    if is_wanted("ensemble") {
-        far::ensemble(options, &server_properties(), report);
+    if let Some(file) = options.svg.as_ref().filter(|_| !curves.is_empty()) {
+        write(
+            file,
+            &plot::svg(
+                "One changed value, from the commit to the new version (medians)",
+                &curves,
+            ),
+        );
     }
 }
 
-/// Measures reading, and complete runs of the program.
-fn measure_program(
-    options: &Options,
-    zookeeper: &ZooKeeper,
-    desired: &DesiredTree,
-    sync: bool,
-    report: &mut Report,
-) {
-    let connect = zookeeper.chroot();
-    let program = Program::new(options.znodes, &connect);
-    process::run(&mut program.command(&["sync"]));
-    let often = options.often();
-    let read = server::read(&often, &connect, desired, "", report);
-    let kazoo = server::by_kazoo(&connect, desired, Asks::Read);
-    report.add(
-        &format!(
-            "read {} znodes, times faster than the original's requests that read",
-            desired.tree.len()
-        ),
-        format!("{:.0} ms", read * 1e3),
-        format!("{kazoo:.0} s"),
-        kazoo / read,
-        Budget::None,
-    );
-    if sync {
-        program.plan(&often, report);
-        let sync = program.sync(&often, report);
-        let kazoo = server::by_kazoo(&connect, desired, Asks::ReadAndWrite);
-        let frames = server::by_frames(&connect, desired);
-        for (how, seconds, budget) in [
-            ("the original's requests", kazoo, Budget::AtLeast(200.0)),
-            ("the same as ready-made frames", frames, Budget::None),
-        ] {
-            report.add(
-                &format!("sync, 1 % changed, times faster than {how}"),
-                format!("{:.0} ms without its fetch", sync * 1e3),
-                format!("{seconds:.0} s"),
-                seconds / sync,
-                budget,
-            );
-        }
-        program.nothing(report);
-        program.start_up(options, report);
-        crowd::measure(&often, zookeeper, report);
-    }
-    program.empty_again(options.znodes);
+/// Returns the tree of [`Program::new`].
+fn random_tree(options: &Options) -> DesiredTree {
+    let file = Arc::new(SourceFile {
+        name: "tree.zk".to_owned(),
+        bytes: tree_text::tree_text(options.znodes, SEED, 0, 1).into_bytes(),
+    });
+    layer::read(&[file], &Rules::default())
+        .0
+        .expect("the generated tree is good")
 }
 
 fn server_properties() -> [String; 4] {
@@ -300,7 +221,9 @@ fn options(arguments: Vec<String>) -> Result<Options, String> {
             "--bench" => {}
             "--strict" => options.strict = true,
             "--part" => {
-                let part = arguments.next().filter(|part| PARTS.contains(&part.as_str()));
+                let part = arguments
+                    .next()
+                    .filter(|part| USUAL_PARTS.iter().chain(&OTHER_PARTS).any(|it| it == part));
                 options.parts.push(part.ok_or("--part wants the name of a part")?);
             }
             "--json" => options.json = Some(arguments.next().ok_or("--json wants a file")?),

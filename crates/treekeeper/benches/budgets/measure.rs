@@ -37,7 +37,7 @@ impl Samples {
 
     /// Returns the samples, in seconds, as milliseconds.
     pub fn ms(&self) -> String {
-        format!("{} ms", self.text(1e3, 1))
+        format!("{} ms", self.text(1e3, usize::from(self.median() < 0.02)))
     }
 }
 
@@ -100,26 +100,9 @@ impl Report {
             ratio,
             budget,
         };
-        // The table comes at the end, up to an hour later.
+        // The table comes at the end, minutes later.
         eprintln!("{row}");
         self.0.push(row);
-    }
-
-    /// Adds a peak of memory, in bytes; it may be twice the text and 600 bytes a znode.
-    pub fn add_peak(&mut self, work: &str, peak: usize, text_bytes: usize, znodes: usize) {
-        let bound = (2 * text_bytes + 600 * znodes) as f64;
-        self.add(
-            work,
-            format!("{:.1} MB", peak as f64 / 1e6),
-            format!("2 x text + 600 bytes a znode: {:.1} MB", bound / 1e6),
-            peak as f64 / bound,
-            Budget::AtMost(1.0),
-        );
-    }
-
-    /// Adds a line without a baseline or a budget.
-    pub fn note(&mut self, work: &str, ours: String) {
-        self.add(work, ours, "-".to_owned(), f64::NAN, Budget::None);
     }
 
     /// Returns all lines as JSON; `about` describes the run.

@@ -9,10 +9,10 @@ pub struct Series {
     pub points: Vec<(usize, f64)>,
 }
 
-const WIDTH: f64 = 760.0;
+const WIDTH: f64 = 820.0;
 const HEIGHT: f64 = 460.0;
 const LEFT: f64 = 80.0;
-const RIGHT: f64 = 200.0;
+const RIGHT: f64 = 260.0;
 const TOP: f64 = 40.0;
 const BOTTOM: f64 = 60.0;
 const COLOURS: [&str; 6] = ["#0b6e99", "#c4532c", "#3a7d34", "#7a4fa3", "#8a6d1b", "#444444"];

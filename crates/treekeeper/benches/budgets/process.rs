@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// The unit of processor time in `/proc`; fixed by Linux's ABI.
 const TICKS_A_SECOND: f64 = 100.0;
@@ -26,66 +26,11 @@ pub fn run(command: &mut Command) -> f64 {
     seconds
 }
 
-/// Runs a program that prints a number, and returns it.
-pub fn answer(command: &mut Command) -> f64 {
-    let output = command
-        .stdin(Stdio::null())
-        .stderr(Stdio::inherit())
-        .output()
-        .expect("the program can be started");
-    let text = String::from_utf8_lossy(&output.stdout);
-    text.trim()
-        .parse()
-        .unwrap_or_else(|_| panic!("{command:?} printed no number: {text}"))
-}
-
-/// Runs a program to its end and returns its peak memory in bytes.
-///
-/// The last read is at most a few milliseconds before the end, and the peak never falls.
-pub fn peak_memory(command: &mut Command) -> usize {
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("the program can be started");
-    let status = format!("/proc/{}/status", child.id());
-    let mut peak = 0;
-    loop {
-        if let Some(exit) = child.try_wait().expect("a child can be waited for") {
-            assert!(exit.success(), "{command:?} ended with {exit}");
-            return peak;
-        }
-        let status = fs::read_to_string(&status).unwrap_or_default();
-        peak = peak.max(status_bytes(&status, "VmHWM:").unwrap_or(0));
-        std::thread::sleep(Duration::from_millis(2));
-    }
-}
-
 /// Returns a size of `/proc/ID/status` in bytes.
 pub fn status_bytes(status: &str, key: &str) -> Option<usize> {
     let line = status.lines().find_map(|line| line.strip_prefix(key))?;
     let kib: usize = line.trim().trim_end_matches("kB").trim().parse().ok()?;
     Some(kib * 1024)
-}
-
-/// Whose processor time is measured.
-#[derive(Clone, Copy, Debug)]
-pub enum Whose {
-    /// All threads of this process.
-    Ours,
-    /// All processes that this one waited for, and theirs.
-    Childrens,
-}
-
-/// Returns user and system time in seconds so far; resolution is 10 ms, so measuring one run takes many.
-pub fn processor_seconds(whose: Whose) -> f64 {
-    let [user, system, childrens_user, childrens_system] = ticks("self");
-    let ticks = match whose {
-        Whose::Ours => user + system,
-        Whose::Childrens => childrens_user + childrens_system,
-    };
-    ticks / TICKS_A_SECOND
 }
 
 /// Returns user and system time of a running process and of those that it waited for, in seconds.

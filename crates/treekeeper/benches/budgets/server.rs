@@ -1,9 +1,8 @@
 //! Reading and writing a real server: our adapter against a socket with pre-encoded frames, alternating.
 
-use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use memkeeper::database::{Reads, Request, SetData};
+use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 use treekeeper::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
@@ -20,17 +19,13 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
 use crate::raw::{self, Fence, Raw};
-use crate::support::locks::python;
 use crate::support::other_client::OtherClient;
 
 const READ_OPERATIONS: usize = 1_000;
 pub const READS_IN_FLIGHT: usize = 2;
 const WRITES_IN_FLIGHT: usize = 4;
-/// Paths that the original's pattern is tried on; all of them would take minutes.
-const SEQUENTIAL_SAMPLE: usize = 2_000;
 /// The required share of the speed of pre-encoded frames.
-pub const READ_MIN: f64 = 0.8;
-const APPLY_MIN: f64 = 0.7;
+pub const SHARE_MIN: f64 = 0.8;
 const LOCK: &str = "/lock";
 const STATE: &str = "/state";
 
@@ -75,13 +70,7 @@ pub fn context(chroot_bytes: usize) -> Context {
 }
 
 /// Measures creating the complete tree in fenced and chained transactions.
-pub fn apply(
-    options: &Options,
-    zookeeper: &ZooKeeper,
-    desired: &DesiredTree,
-    kind: &str,
-    report: &mut Report,
-) {
+pub fn apply(options: &Options, zookeeper: &ZooKeeper, desired: &DesiredTree, report: &mut Report) {
     let empty: LiveTree = Tree::new(LiveNode::unread());
     let plan = Arc::new(plan::diff(desired, &empty, &DiffOptions::default()));
     let (mut ours, mut baseline) = (Vec::new(), Vec::new());
@@ -95,14 +84,11 @@ pub fn apply(
     }
     let (ours, baseline) = (Samples::new(ours), Samples::new(baseline));
     report.add(
-        &format!(
-            "{kind}apply {} creates in fenced, chained batches",
-            plan.changes.len()
-        ),
+        &format!("create {} znodes, share of the raw speed", plan.changes.len()),
         ours.ms(),
         format!("raw multis, {WRITES_IN_FLIGHT} in flight: {}", baseline.ms()),
         baseline.median() / ours.median(),
-        Budget::AtLeast(APPLY_MIN),
+        Budget::AtLeast(SHARE_MIN),
     );
 }
 
@@ -214,27 +200,26 @@ fn empty_again(connect: &str, plan: &Plan) {
     Raw::connect(address).exchange(&frames, WRITES_IN_FLIGHT);
 }
 
-/// Measures reading the complete tree at `connect`, and returns the seconds.
-pub fn read(options: &Options, connect: &str, desired: &DesiredTree, kind: &str, report: &mut Report) -> f64 {
+/// Measures reading the complete tree at `connect`.
+pub fn read(options: &Options, connect: &str, desired: &DesiredTree, report: &mut Report) {
     let readers = Readers::new(connect, desired);
     let (ours, baseline) = (0..options.runs).map(|_| readers.turn()).unzip();
     readers.close();
     let (ours, baseline) = (Samples::new(ours), Samples::new(baseline));
-    add_read(kind, desired.tree.len(), &ours, &baseline, report);
-    ours.median()
+    add_read(desired.tree.len(), &ours, &baseline, report);
 }
 
 /// Adds the line of reading `znodes` znodes, compared with pre-encoded frames.
-pub fn add_read(kind: &str, znodes: usize, ours: &Samples, baseline: &Samples, report: &mut Report) {
+pub fn add_read(znodes: usize, ours: &Samples, baseline: &Samples, report: &mut Report) {
     report.add(
-        &format!("{kind}read {znodes} znodes"),
+        &format!("read {znodes} znodes, share of the raw speed"),
         ours.ms(),
         format!(
             "raw multi-reads of known paths, {READS_IN_FLIGHT} in flight: {}",
             baseline.ms()
         ),
         baseline.median() / ours.median(),
-        Budget::AtLeast(READ_MIN),
+        Budget::AtLeast(SHARE_MIN),
     );
 }
 
@@ -331,92 +316,6 @@ pub fn read_frames(connect: &str, desired: &DesiredTree) -> Vec<Vec<u8>> {
         }
     }
     operations.chunks(READ_OPERATIONS).map(raw::multi_read).collect()
-}
-
-/// What the original requests for each znode.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Asks {
-    /// For reading: exists, get, list the children.
-    Read,
-    /// For a sync: it set every znode too.
-    ReadAndWrite,
-}
-
-/// Some of the nodes and their data: all of them would take minutes.
-fn sample(desired: &DesiredTree) -> Vec<(ZnodePath, &[u8])> {
-    let tree = &desired.tree;
-    let stride = (tree.len() / SEQUENTIAL_SAMPLE).max(1);
-    tree.walk()
-        .step_by(stride)
-        .map(|node| (tree.path(node), tree.content(node).data.as_ref()))
-        .collect()
-}
-
-/// Returns the seconds that the original's requests would take for the complete tree, sent one after the
-/// other, as kazoo does, which the original used.
-///
-/// Only some nodes are read, and set to what they are.
-pub fn by_kazoo(connect: &str, desired: &DesiredTree, asks: Asks) -> f64 {
-    let sample = sample(desired);
-    let nodes: Vec<(&str, &str)> = sample
-        .iter()
-        .map(|(path, data)| {
-            (
-                path.as_str(),
-                str::from_utf8(data).expect("generated data is text"),
-            )
-        })
-        .collect();
-    let mut original = Command::new(python())
-        .arg(concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/benches/budgets/original.py"
-        ))
-        .arg(connect)
-        .args((asks == Asks::ReadAndWrite).then_some("--write"))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("Python starts");
-    let input = original.stdin.take().expect("standard input is a pipe");
-    serde_json::to_writer(input, &nodes).expect("it reads its input");
-    let output = original.wait_with_output().expect("it ends");
-    let seconds: f64 = String::from_utf8_lossy(&output.stdout)
-        .trim()
-        .parse()
-        .expect("it prints seconds");
-    seconds * desired.tree.len() as f64 / sample.len() as f64
-}
-
-/// Returns the same for all requests of the original, as pre-encoded frames.
-pub fn by_frames(connect: &str, desired: &DesiredTree) -> f64 {
-    let (address, chroot) = split(connect);
-    let sample = sample(desired);
-    let asked = |path: &ZnodePath, data: &[u8]| {
-        let (path, watch) = (format!("{chroot}{path}"), false);
-        let set = SetData {
-            path: path.clone(),
-            data: data.into(),
-            version: -1,
-        };
-        [
-            Request::Exists {
-                path: path.clone(),
-                watch,
-            },
-            Request::GetData {
-                path: path.clone(),
-                watch,
-            },
-            Request::SetData(set),
-            Request::GetChildren { path, watch },
-        ]
-    };
-    let requests = sample.iter().flat_map(|(path, data)| asked(path, data));
-    let frames: Vec<_> = requests.map(|request| raw::single(&request)).collect();
-    let mut raw = Raw::connect(address);
-    let (seconds, ()) = timed(|| raw.exchange(&frames, 1));
-    seconds * desired.tree.len() as f64 / sample.len() as f64
 }
 
 /// Splits `HOST:PORT/chroot`.

@@ -1,143 +1,141 @@
-//! Repositories of several shapes with the same znodes, and commits that change a few of them.
+//! Repositories as people have them, each with everything below one top-level znode.
 
 use std::fmt::Write as _;
-use std::fs;
 
 use treekeeper_testkit::repository::Repository;
 
-/// The znodes of a group, its parent included.
-pub const GROUP_ZNODES: usize = 1_000;
-const LARGE_FILES: usize = 10;
-
-/// How groups of znodes are spread over files.
+/// What a repository is made of.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
-    /// Each group is a top-level znode in a file of its own.
-    SmallFiles,
-    /// The same znodes in ten files.
-    LargeFiles,
-    /// Small files, and one overlay that writes to every group; commits change the overlay.
-    Overlaid,
-    /// One file in which all groups are below one top-level znode.
-    OneRoot,
-    /// One mount with a raw file for each znode.
-    Mounted,
+    /// One `files` mount of Solr configsets.
+    Solr,
+    /// The same, with a `[[validate]]` rule for its XML files and an ACL rule for every znode.
+    SolrWithRules,
+    /// A `leaves` mount of a YAML file for each Spring application.
+    Spring,
+    /// A tree file for each service, and one overlay that writes to every service.
+    Overlays,
 }
 
-/// The files of a work tree.
-pub struct Files {
-    shape: Shape,
-    /// Of each group, how many of its first znodes have another value, and which.
-    groups: Vec<(usize, usize)>,
-    changes: usize,
-}
+/// A name and its content.
+pub type File = (String, String);
+
+/// The files of a configset, which has two directories: about as many as in those that Solr ships.
+pub const CONFIGSET_FILES: usize = 50;
+const APPLICATION_ZNODES: usize = 250;
+const SERVICE_ZNODES: usize = 1_000;
+const SOLR_MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'configs'\nlayout = 'files'\n";
+const SOLR_RULES: &str = "[[validate]]\npaths = ['/configs/*/*.xml']\nformat = 'xml'\n\
+                          [[acl.rule]]\npaths = ['/configs/**']\ngrant = { anyone = 'cdrwa' }\n";
 
 impl Shape {
     /// Returns its name in the table.
     pub fn name(self) -> &'static str {
         match self {
-            Shape::SmallFiles => "files of 1000",
-            Shape::LargeFiles => "10 large files",
-            Shape::Overlaid => "files of 1000 and an overlay",
-            Shape::OneRoot => "one top-level znode",
-            Shape::Mounted => "a mount of raw files",
+            Shape::Solr => "Solr configsets",
+            Shape::SolrWithRules => "Solr with rules",
+            Shape::Spring => "Spring leaves",
+            Shape::Overlays => "tree files with overlays",
         }
     }
-}
 
-impl Files {
-    /// Writes and commits at least one group.
-    pub fn commit(repository: &Repository, shape: Shape, znodes: usize) -> Files {
-        let groups = vec![(0, 0); znodes.div_ceil(GROUP_ZNODES)];
-        let files = Files {
-            shape,
-            groups,
-            changes: 0,
-        };
-        let distinct = match shape {
-            Shape::LargeFiles => LARGE_FILES,
-            Shape::OneRoot => 1,
-            Shape::SmallFiles | Shape::Overlaid | Shape::Mounted => usize::MAX,
-        };
-        for group in 0..files.groups.len().min(distinct) {
-            files.write(repository, group, GROUP_ZNODES - 1);
+    /// Returns how many configsets, applications or services make about this many znodes.
+    pub fn groups(self, znodes: usize) -> usize {
+        znodes.div_ceil(match self {
+            Shape::Solr | Shape::SolrWithRules => CONFIGSET_FILES + 2,
+            Shape::Spring => APPLICATION_ZNODES,
+            Shape::Overlays => SERVICE_ZNODES,
+        })
+    }
+
+    /// Returns all files of a repository with this many groups.
+    pub fn files(self, groups: usize) -> Vec<File> {
+        let mut files: Vec<File> = (0..groups).map(|group| self.changed(group, 0)).collect();
+        let each = |text: fn(usize) -> String| (0..groups).map(text).collect::<String>();
+        let settings = |text: String| ("treekeeper.toml".to_owned(), text);
+        match self {
+            Shape::Solr | Shape::SolrWithRules => {
+                files.extend((0..groups).flat_map(configset));
+                let rules = if self == Shape::Solr { "" } else { SOLR_RULES };
+                files.push(settings(format!("{SOLR_MOUNT}{rules}")));
+            }
+            Shape::Spring => files.push(settings(each(|app| {
+                format!("[[mount]]\nat = '/config/app{app}'\nfrom = 'app{app}.yml'\nlayout = 'leaves'\n")
+            }))),
+            Shape::Overlays => {
+                let overlay = each(|service| format!("  /s{service}\n    /n1\n      weight = 7\n"));
+                files.push(("prod.zkx".to_owned(), format!("/services\n{overlay}")));
+                files.push(("root.zk".to_owned(), "/services\n".to_owned()));
+            }
         }
-        if shape == Shape::Mounted {
-            let mount = "[[mount]]\nat = '/all'\nfrom = 'raw'\nlayout = 'files'\n";
-            write(repository, "treekeeper.toml", mount);
-        }
-        commit(repository);
         files
     }
 
-    /// Commits another value at this many znodes, each time in another group, and returns the commit.
-    pub fn change(&mut self, repository: &Repository, znodes: usize) -> String {
-        self.changes += 1;
-        let group = self.changes * 7 % self.groups.len();
-        self.groups[group] = (znodes, self.changes);
-        self.write(repository, group, znodes);
-        commit(repository)
-    }
-
-    /// Writes the files that hold the first `znodes` of a group.
-    fn write(&self, repository: &Repository, group: usize, znodes: usize) {
-        let all = self.groups.iter().copied().enumerate();
-        let own = format!("t{group}.zk");
-        match self.shape {
-            Shape::SmallFiles => write(repository, &own, &text((group, self.groups[group]))),
-            Shape::LargeFiles => {
-                let file = group % LARGE_FILES;
-                let text: String = all.skip(file).step_by(LARGE_FILES).map(text).collect();
-                write(repository, &format!("t{file}.zk"), &text);
-            }
-            Shape::Overlaid => {
-                write(repository, &own, &text((group, (0, 0))));
-                let nodes = all.map(|(group, (_, value))| format!("/t{group}/n0000\n  weight = {value}\n"));
-                write(repository, "over.zkx", &nodes.collect::<String>());
-            }
-            Shape::OneRoot => {
-                let text = format!("/all\n{}", all.map(text).collect::<String>());
-                write(repository, "all.zk", &text.replace('\n', "\n  "));
-            }
-            Shape::Mounted => {
-                let value = self.groups[group].1;
-                for znode in 0..znodes {
-                    let data = format!("web-{znode}.example.com:8080 {value}");
-                    write(repository, &format!("raw/t{group}/n{znode:04}"), &data);
+    /// Returns the file of a group in which one value is `value`.
+    pub fn changed(self, group: usize, value: usize) -> File {
+        let value = |place: usize| if place == 0 { value } else { group };
+        let mut text = String::new();
+        match self {
+            Shape::Solr | Shape::SolrWithRules => {
+                for cache in 0..50 {
+                    let size = value(cache);
+                    let _ = writeln!(
+                        text,
+                        "  <cache name='cache{cache}' size='{size}' autowarmCount='0'/>"
+                    );
                 }
+                (
+                    format!("configs/c{group}/solrconfig.xml"),
+                    format!("<config>\n{text}</config>\n"),
+                )
+            }
+            Shape::Spring => {
+                for key in 0..APPLICATION_ZNODES * 9 / 10 {
+                    if key % 9 == 0 {
+                        let _ = writeln!(text, "client{key}:");
+                    }
+                    let _ = writeln!(text, "  setting{key}: https://api-{}.example.com", value(key));
+                }
+                (format!("app{group}.yml"), text)
+            }
+            Shape::Overlays => {
+                for node in 0..SERVICE_ZNODES - 1 {
+                    let _ = writeln!(
+                        text,
+                        "  /n{node}\n    host = 'web-{node}.example.com:8080'\n    weight = {}\n    \
+                         tags = ['a', 'b']\n    enabled = True",
+                        value(node)
+                    );
+                }
+                (format!("s{group}.zk"), format!("/services/s{group}\n{text}"))
             }
         }
     }
 }
 
-/// Returns a group in which the first `changed` znodes, its parent last, have this value.
-fn text((group, (changed, value)): (usize, (usize, usize))) -> String {
-    let weight = |znode| if znode < changed { value } else { 0 };
-    let mut text = format!("/t{group}\n  weight = {}\n", weight(GROUP_ZNODES - 1));
-    for znode in 0..GROUP_ZNODES - 1 {
-        let _ = writeln!(
-            text,
-            "  /n{znode:04}\n    host = 'web-{znode}.example.com:8080'\n    weight = {}\n    \
-             tags = ['a', 'b']\n    enabled = True",
-            weight(znode)
-        );
+/// Returns the files of a configset besides `solrconfig.xml`; no two files have the same content.
+fn configset(set: usize) -> impl Iterator<Item = File> {
+    let field = |field| format!("  <field name='f{set}_{field}' type='string' indexed='true'/>\n");
+    let schema = format!("<schema>\n{}</schema>\n", (0..60).map(field).collect::<String>());
+    let stopwords = (2..CONFIGSET_FILES).map(move |language| {
+        let words = (0..30).map(|word| format!("w{set}x{language}y{word}\n"));
+        (
+            format!("configs/c{set}/lang/stopwords_{language}.txt"),
+            words.collect(),
+        )
+    });
+    stopwords.chain([(format!("configs/c{set}/managed-schema.xml"), schema)])
+}
+
+/// Commits files on top of what is there, without a work tree: writing one would take longer than what is measured.
+pub fn commit(repository: &Repository, files: &[File]) {
+    let mut stream =
+        "commit refs/heads/main\ncommitter a <a@example.com> 1700000000 +0000\ndata 0\n".to_owned();
+    if !repository.git(&["for-each-ref"]).is_empty() {
+        stream += "from refs/heads/main^0\n";
     }
-    text
-}
-
-/// Returns the paths of a group that is a top-level znode, its parent first.
-pub fn paths(group: usize) -> impl Iterator<Item = String> {
-    let below = (0..GROUP_ZNODES - 1).map(move |znode| format!("/t{group}/n{znode:04}"));
-    [format!("/t{group}")].into_iter().chain(below)
-}
-
-fn write(repository: &Repository, name: &str, text: &str) {
-    let path = repository.path().join(name);
-    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-    fs::write(path, text).expect("a file");
-}
-
-fn commit(repository: &Repository) -> String {
-    repository.git(&["add", "."]);
-    repository.commit_index("A change")
+    for (name, text) in files {
+        let _ = write!(stream, "M 100644 inline {name}\ndata {}\n{text}\n", text.len());
+    }
+    repository.git_with(&["fast-import", "--quiet"], stream.as_bytes());
 }

@@ -1,0 +1,138 @@
+//! A one-shot sync of Solr configsets beside what people use instead: a kazoo script, and `zkCli.sh` fed from a file.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::fs::{self, File};
+use std::process::Command;
+
+use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::repository::Repository;
+
+use crate::measure::{Budget, Report, Samples, timed};
+use crate::program::Program;
+use crate::shape::{self, CONFIGSET_FILES, Shape};
+use crate::support::locks::python;
+use crate::support::other_client::OtherClient;
+use crate::{Options, process};
+
+const KAZOO_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/budgets/upload.py");
+/// Where Debian has it.
+const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
+const CHANGED_FILES: usize = 500;
+const TIMES_FASTER: Budget = Budget::AtLeast(3.0);
+
+/// Measures the first sync of many files, and a sync of a few changed ones.
+pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    first(options, zookeeper, report);
+    changed(&options.often(), zookeeper, report);
+}
+
+fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    let count = options.znodes / 5;
+    let (program, files) = configsets(count, &zookeeper.chroot());
+    let turn = |_| {
+        let _ = fs::remove_dir_all(program.repository().place("mirror.git"));
+        let ours = process::run(&mut program.command_at(&zookeeper.chroot(), &["sync"]));
+        (ours, kazoo(program.repository(), &zookeeper.chroot()))
+    };
+    // The server compiles its code in the first turn.
+    turn(0);
+    let times = (0..options.runs).map(turn).unzip();
+    let zk_cli = zk_cli("create", &files, program.repository(), &zookeeper.chroot());
+    add(&format!("first `sync` of {count} files"), times, zk_cli, report);
+}
+
+fn changed(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    let (program, files) = configsets(CHANGED_FILES, &zookeeper.chroot());
+    let (repository, theirs) = (program.repository(), zookeeper.chroot());
+    process::run(&mut program.command(&["sync"]));
+    kazoo(repository, &theirs);
+    let turn = |run: usize| {
+        let changed = (0..CHANGED_FILES / 100).map(|set| Shape::Solr.changed(set, run + 1));
+        shape::commit(repository, &changed.collect::<Vec<_>>());
+        repository.point_at("main");
+        (
+            process::run(&mut program.command(&["sync"])),
+            kazoo(repository, &theirs),
+        )
+    };
+    let times = (0..options.runs).map(turn).unzip();
+    let (name, text) = Shape::Solr.changed(0, options.runs);
+    assert_eq!(OtherClient::connect(&theirs).text(&format!("/{name}")), text);
+    let zk_cli = zk_cli("set", &files, repository, &theirs);
+    add(
+        &format!("`sync` of {CHANGED_FILES} files, 1 % changed"),
+        times,
+        zk_cli,
+        report,
+    );
+}
+
+/// Returns a repository of this many files, with a work tree for the script, and those files.
+fn configsets(count: usize, connect: &str) -> (Program, Vec<shape::File>) {
+    let (repository, mut files) = (Repository::new(), Shape::Solr.files(count / CONFIGSET_FILES));
+    shape::commit(&repository, &files);
+    repository.point_at("main");
+    files.retain(|(name, _)| name.starts_with("configs/"));
+    (Program::of(repository, connect), files)
+}
+
+fn kazoo(repository: &Repository, connect: &str) -> f64 {
+    let directory = repository.path().join("configs");
+    process::run(
+        Command::new(python())
+            .args([KAZOO_SCRIPT, connect, "/configs"])
+            .arg(directory),
+    )
+}
+
+/// Writes every file by a command of its own, as one line: `zkCli.sh` cannot compare, and reads no line breaks.
+fn zk_cli(verb: &str, files: &[shape::File], repository: &Repository, connect: &str) -> f64 {
+    let directories = files
+        .iter()
+        .flat_map(|(name, _)| name.match_indices('/').map(|(end, _)| &name[..end]));
+    let directories: BTreeSet<&str> = directories.filter(|_| verb == "create").collect();
+    let mut script: String = directories
+        .iter()
+        .map(|name| format!("create /{name}\n"))
+        .collect();
+    for (name, text) in files {
+        let _ = writeln!(script, "{verb} /{name} \"{}\"", text.replace('\n', " "));
+    }
+    let path = repository.place("commands");
+    fs::write(&path, script + "quit\n").expect("a file");
+    let mut command = Command::new(ZK_CLI);
+    command
+        .args(["-server", connect])
+        .stdin(File::open(path).expect("a file"));
+    let (seconds, output) = timed(|| command.output().expect("zkCli.sh starts"));
+    let (name, text) = files.last().expect("there are files");
+    let written = OtherClient::connect(connect).text(&format!("/{name}"));
+    assert_eq!(written, text.replace('\n', " "), "{}", output.status);
+    seconds
+}
+
+fn add(work: &str, (ours, kazoo): (Vec<f64>, Vec<f64>), zk_cli: f64, report: &mut Report) {
+    let (ours, kazoo) = (Samples::new(ours), Samples::new(kazoo));
+    let baselines = [
+        (
+            format!("kazoo script: {}", kazoo.ms()),
+            kazoo.median(),
+            TIMES_FASTER,
+        ),
+        (
+            format!("`zkCli.sh`: {:.0} ms", zk_cli * 1e3),
+            zk_cli,
+            Budget::None,
+        ),
+    ];
+    for (baseline, seconds, budget) in baselines {
+        report.add(
+            &format!("{work}, times faster"),
+            ours.ms(),
+            baseline,
+            seconds / ours.median(),
+            budget,
+        );
+    }
+}

@@ -47,7 +47,7 @@ pub struct EvaluatedFile {
     values: Vec<String>,
 }
 
-/// What a commit changes.
+/// The changes in a commit.
 #[derive(Default)]
 pub struct Edits<'a> {
     /// The names of all files that were changed, added or removed.

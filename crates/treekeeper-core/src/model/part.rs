@@ -1,4 +1,4 @@
-//! What a single file or mount says about a znode, before all of them are merged.
+//! The contribution of one file or mount to a znode, before merging.
 
 use super::SharedBytes;
 

@@ -345,7 +345,7 @@ impl Operation {
             (Some(reaching), Some(acls)) if self.options.within.is_none() => {
                 memory.acls.checked(reaching, acls, live, found)
             }
-            // What was just read may be newer than what the last complete check has found.
+            // These ACLs may have changed since the last complete check.
             _ => memory.acls.unsettle(found.map(|(target, _)| target.path.clone())),
         }
         self.memory = Some(memory);

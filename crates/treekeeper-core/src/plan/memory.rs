@@ -8,7 +8,7 @@ use super::Spared;
 use super::reach::Reach;
 use crate::model::{DesiredTree, NodeId, Stamp};
 
-/// What is known of the trees that were compared before.
+/// The results of earlier comparisons.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     /// The desired tree that was compared last.
@@ -18,7 +18,7 @@ pub struct Memory {
     pub acls: super::acls::AclMemory,
 }
 
-/// What a plan says of everything below a znode, if nothing has to change there.
+/// The result for a subtree that needs no change.
 #[derive(Clone, Debug)]
 pub(super) struct Equal {
     pub desired: Stamp,

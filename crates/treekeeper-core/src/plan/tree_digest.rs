@@ -26,7 +26,7 @@ pub struct TreeDigest(Arc<Hashing>);
 #[derive(Debug)]
 struct Hashing {
     desired: DesiredTree,
-    /// What is hashed in place of decrypted data.
+    /// The sealed data, which is hashed instead of the plaintext.
     sealed: HashMap<NodeId, SharedBytes>,
     digest: OnceLock<String>,
     /// As 0.1.0 and as 0.2.0 recorded it.

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use treekeeper_testkit::repository::Repository;
 
-/// What a repository is made of.
+/// The layout of a benchmark repository.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     /// One `files` mount of Solr configsets.

@@ -17,6 +17,12 @@ pub(super) enum Origin {
     },
 }
 
+/// The origin of files that are not overlays.
+pub(super) const BASE: Origin = Origin::File {
+    rank: 0,
+    is_zkx: false,
+};
+
 /// Returns the data of a znode from its parts, in the order of their sources; `None` if they may conflict.
 pub(super) fn data<'a>(
     parts: impl Iterator<Item = (Origin, &'a Part)> + Clone,
@@ -28,13 +34,7 @@ pub(super) fn data<'a>(
             (Origin::File { .. }, Part::Way) => needs_definition = true,
             (Origin::Mount { .. }, Part::Way) => {}
             // Only an overlay may define a znode again.
-            (
-                Origin::File {
-                    rank: 0,
-                    is_zkx: false,
-                },
-                _,
-            ) if last.is_some() => return None,
+            (BASE, _) if last.is_some() => return None,
             (Origin::File { .. }, part) => last = Some(part),
             (Origin::Mount { group }, part) => {
                 let (first, data) = mounted.get_or_insert((group, SharedBytes::default()));
@@ -67,7 +67,7 @@ fn merged<'a>(parts: impl Iterator<Item = (Origin, &'a Part)>) -> Option<SharedB
     let mut all: BTreeMap<Text, (Value, Option<usize>)> = BTreeMap::new();
     for (origin, part) in parts {
         let layer = match origin {
-            Origin::File { rank, is_zkx } if rank > 0 || is_zkx => Some(rank),
+            Origin::File { rank, .. } if origin != BASE => Some(rank),
             _ => None,
         };
         for (key, value) in entries(part)? {

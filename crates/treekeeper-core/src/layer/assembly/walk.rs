@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::merge::{self, Origin};
+use super::merge::{self, BASE, Origin};
 use crate::layer::{Rules, vault};
 use crate::model::{
     DesiredNode, NodeId, Overlay, Pair, Part, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
@@ -15,12 +15,6 @@ pub(super) struct Source {
     pub old: Tree<Part>,
     pub new: Tree<Part>,
 }
-
-/// The origin of files that are no overlays.
-const BASE: Origin = Origin::File {
-    rank: 0,
-    is_zkx: false,
-};
 
 /// The sources, and what is updated from them.
 pub(super) struct Walk<'a> {

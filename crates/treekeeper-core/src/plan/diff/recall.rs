@@ -2,6 +2,7 @@
 
 use super::{DiffOptions, Differ, Step, Trim};
 use crate::model::{DesiredTree, NodeId};
+use crate::plan::Spared;
 use crate::plan::memory::{Equal, Memory};
 use crate::plan::reach::Reach;
 
@@ -53,11 +54,9 @@ impl Differ<'_> {
         let is_plain = !node.is_unread() && node.ephemeral_owner.is_none();
         if let Some(memory) = self.memory.as_ref().filter(|_| is_plain) {
             let holds = |equal: &&Equal| {
-                // Who owns protected znodes decides only what is spared, and why.
-                let is_unprotected = self.options.protections.is_none() || equal.spared.is_empty();
                 let are_same = self.desired.tree.has_stamp(desired, &equal.desired)
                     && self.live.has_stamp(live, &equal.live);
-                are_same && equal.reach == reach && is_unprotected
+                are_same && equal.reach == reach && self.is_unprotected(&equal.spared)
             };
             if let Some(equal) = memory.equal.get(&desired).filter(holds) {
                 self.plan.managed += equal.managed;
@@ -84,8 +83,9 @@ impl Differ<'_> {
             self.plan.managed - entered.managed,
             &self.plan.spared[entered.spared..],
         );
-        let is_unprotected = self.options.protections.is_none() || spared.is_empty();
-        if self.noted() != entered.noted || !is_unprotected || managed + spared.len() < REMEMBERED_ZNODES_MIN
+        if self.noted() != entered.noted
+            || !self.is_unprotected(spared)
+            || managed + spared.len() < REMEMBERED_ZNODES_MIN
         {
             return None;
         }
@@ -99,6 +99,11 @@ impl Differ<'_> {
         };
         self.memory.as_mut()?.equal.insert(entered.desired, equal);
         Some(())
+    }
+
+    /// Returns whether protections cannot affect a subtree's result: they only apply to spared znodes.
+    fn is_unprotected(&self, spared: &[Spared]) -> bool {
+        self.options.protections.is_none() || spared.is_empty()
     }
 
     /// Returns how much is in the plan besides what is equal and what is spared.

@@ -10,8 +10,8 @@ use super::{Goal, Operation, Request, Scope, Stage};
 use crate::gate::Blocker;
 use crate::model::acl::{ALL, Acl, Identity, READ};
 use crate::model::acl_rules::{AclMode, SELF};
-use crate::model::cluster::StateReading;
-use crate::model::{DataVersion, LiveTree, ZnodePath, listed, printable};
+use crate::model::cluster::ClusterReading;
+use crate::model::{LiveTree, ZnodePath, listed, printable};
 use crate::plan::acls::{AclFault, FoundAcl, Judging, Reaching, Selection, Target};
 use crate::plan::{Plan, Wire};
 
@@ -99,7 +99,7 @@ impl Operation {
             None => Some(FoundAcl::Absent),
             Some(_) if others.contains(&target.path) => None,
             Some(_) => Some(FoundAcl::Present(
-                memory?.acls.recall(target, self.state_version())?.clone(),
+                memory?.acls.recall(target, self.cluster.state.version())?.clone(),
             )),
         };
         let found: Vec<_> = targets.iter().map(known).collect();
@@ -114,11 +114,12 @@ impl Operation {
         self.ask(Stage::ReadingAcls, Request::ReadAcls(paths))
     }
 
-    fn state_version(&self) -> Option<DataVersion> {
-        match self.cluster.state {
-            StateReading::Present(_, version) => Some(version),
-            _ => None,
+    /// Takes a reading of the cluster, which may outdate the remembered ACLs.
+    pub(super) fn take_cluster(&mut self, cluster: ClusterReading) {
+        if let Some(memory) = &mut self.memory {
+            memory.acls.follow(&cluster.state, &self.context.sync_id);
         }
+        self.cluster = cluster;
     }
 
     /// Decides what `self` stands for.
@@ -215,7 +216,7 @@ impl Operation {
             only.extend(Judging::also_needed(plan, Some(reaching.desired), &[]));
         }
         let is_covered = |target: &Target| {
-            let known = memory.and_then(|memory| memory.recall(target, self.state_version()));
+            let known = memory.and_then(|memory| memory.recall(target, self.cluster.state.version()));
             only.as_ref().is_none_or(|only| only.contains(&target.path))
                 || known.is_some_and(|known| known.acl.is_same_as(&target.acl))
                 || outside.find(&target.path).is_some()
@@ -307,6 +308,9 @@ impl Operation {
         let bytes = |acl: &Arc<Acl>| Wire::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
         let wire = &mut self.context.batch_limits.wire;
         wire.acl_bytes = acls.created.values().map(bytes).fold(wire.acl_bytes, usize::max);
+        if let (true, Some(memory)) = (self.takes_lock(), &mut self.memory) {
+            memory.acls.forget(acls.changes.iter().map(|change| &change.path));
+        }
         plan.acls = acls;
         self.judge_plan(plan, &live)
     }
@@ -318,7 +322,7 @@ impl Operation {
         read: Vec<FoundAcl>,
         others: &BTreeMap<ZnodePath, FoundAcl>,
     ) -> Vec<FoundAcl> {
-        let (mut read, state) = (read.into_iter(), self.state_version());
+        let (mut read, state) = (read.into_iter(), self.cluster.state.version());
         let known = std::mem::take(&mut self.acls.found);
         let mut memory = self.memory.as_mut().map(|memory| &mut memory.acls);
         let found = targets.iter().zip(known).map(|(target, known)| {

@@ -43,7 +43,7 @@ impl Operation {
         if cluster.version() == Ok(ClusterVersion::Stop) && may_lift {
             self.stop_seen = cluster.hosts_node.as_ref().map(|node| node.data_version);
         }
-        self.cluster = cluster;
+        self.take_cluster(cluster);
         if let Some(request) = self.refuse_when_stopped() {
             return request;
         }
@@ -248,7 +248,7 @@ impl Operation {
         if let Some(failure) = unusable(&cluster) {
             return self.fail(failure);
         }
-        self.cluster = cluster;
+        self.take_cluster(cluster);
         self.receipt.blockers.clear();
         if let Some(request) = self.refuse_when_stopped() {
             return request;
@@ -382,7 +382,7 @@ impl Operation {
         if let Some(failure) = unusable(&cluster) {
             return self.fail(failure);
         }
-        self.cluster = cluster;
+        self.take_cluster(cluster);
         if let Some(request) = self.refuse_when_stopped() {
             return request;
         }

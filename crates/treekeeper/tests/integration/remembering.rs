@@ -37,8 +37,13 @@ struct Daemon {
 
 impl Daemon {
     fn new() -> Daemon {
+        Daemon::with("")
+    }
+
+    /// Returns one with these sections in its configuration.
+    fn with(sections: &str) -> Daemon {
         let scene = Scene::new();
-        let (settings, syncer) = in_process::syncer(&scene, PATIENT);
+        let (settings, syncer) = in_process::syncer(&scene, &format!("{PATIENT}\n{sections}"));
         Daemon {
             link: wait(Link::open(syncer.access())).unwrap().remembering(),
             repository: settings.repository().unwrap().remembering(),
@@ -169,6 +174,42 @@ fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
     daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
+}
+
+#[test]
+fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
+    let mut daemon = Daemon::with("[acl]\nmode = 'enforce'\nprincipals.near = 'ip:192.0.2.1'\n");
+    let (mut random, mut rights) = (Random::new(5), [0; 2]);
+    let grants = [("r", Permissions::READ), ("w", Permissions::WRITE)];
+    for round in 0..ROUNDS {
+        // Rules often return to an earlier value, and no data change: no watch reports anything.
+        rights[random.below(2)] = random.below(2);
+        let rule = |(name, place): (&str, usize)| {
+            let near = grants[place].0;
+            format!("[[acl.rule]]\npaths = ['/{name}']\ngrant = {{ anyone = 'cdrwa', near = '{near}' }}\n")
+        };
+        let rules: String = ["a", "b"].into_iter().zip(rights).map(rule).collect();
+        let settings = format!("# {round}\n{rules}");
+        let files = [("a.zk", "/a\n/b\n"), ("treekeeper.toml", &*settings)];
+        daemon.scene.repository.commit(&files);
+        let other = random.happens(30).then(|| {
+            let link = wait(Link::open(daemon.syncer.access())).unwrap();
+            std::mem::replace(&mut daemon.link, link)
+        });
+        let receipt = daemon.sync();
+        assert!(
+            matches!(receipt.outcome, Outcome::Applied),
+            "round {round}: {receipt:?}"
+        );
+        if let Some(own) = other {
+            wait(std::mem::replace(&mut daemon.link, own).close());
+        }
+        for (path, place) in ["/a", "/b"].into_iter().zip(rights) {
+            let (acl, _) = wait(daemon.scene.session.client().get_acl(path)).unwrap();
+            let expected = Acl::new(grants[place].1, "ip", "192.0.2.1");
+            assert!(acl.contains(&expected), "round {round}: {path} has {acl:?}");
+        }
+    }
 }
 
 #[test]

@@ -359,6 +359,14 @@ impl StateReading {
         }
     }
 
+    /// Returns the data version of the state, if it could be read.
+    pub fn version(&self) -> Option<DataVersion> {
+        match self {
+            StateReading::Present(_, version) => Some(*version),
+            _ => None,
+        }
+    }
+
     /// Returns whether treekeeper's nodes are all there.
     pub fn is_whole(&self) -> bool {
         self.state().is_some_and(|state| state.roots_version.is_some())

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::{FoundAcl, LiveAcl, Reaching, Target};
 use crate::model::acl::Acl;
+use crate::model::cluster::StateReading;
 use crate::model::protect::Glob;
 use crate::model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
 
@@ -18,6 +19,8 @@ pub struct AclMemory {
     /// Each ACL with the data version that treekeeper's state had when it was read.
     read: HashMap<ZnodePath, (LiveAcl, Option<DataVersion>)>,
     last: Option<Checked>,
+    /// The data version of the state that was seen last, and the id of the operation that saw it.
+    seen: (Option<DataVersion>, String),
 }
 
 /// Trees whose ACLs were as their rules say, except for some.
@@ -33,6 +36,25 @@ struct Checked {
 }
 
 impl AclMemory {
+    /// Forgets everything if another syncer has written the state: it may have changed any ACL, and no watch reports that.
+    ///
+    /// `operation` is the id that the caller will write into the state, if it writes.
+    pub fn follow(&mut self, state: &StateReading, operation: &str) {
+        let (version, own) = &self.seen;
+        let is_own = state.state().is_some_and(|state| state.sync_id == *own);
+        if state.version() != *version && !is_own {
+            *self = AclMemory::default();
+        }
+        self.seen = (state.version(), operation.to_owned());
+    }
+
+    /// Forgets ACLs that are about to be changed.
+    pub fn forget<'p>(&mut self, paths: impl Iterator<Item = &'p ZnodePath>) {
+        for path in paths {
+            self.read.remove(path);
+        }
+    }
+
     /// Returns the znodes whose ACLs may differ from their rules; `None` if any may.
     pub fn unsettled(
         &self,

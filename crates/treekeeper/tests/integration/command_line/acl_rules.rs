@@ -381,3 +381,26 @@ fn a_daemon_heals_an_acl_and_rereads_only_those_whose_version_has_moved() {
     assert_eq!(log.matches("reading 301 ACLs").count(), 1, "{log}");
     assert!(log.contains("reading 1 ACL"), "{log}");
 }
+
+#[test]
+fn a_daemon_applies_a_rule_that_returns_to_an_earlier_value() {
+    let secured = Secured::new("mode = 'enforce'\n[serve]\npoll = '1s'\n");
+    let push = |name: &str, rights: &str| {
+        let grant = format!("self = 'cdrwa', solr = '{rights}'");
+        commit(&secured, name, TREE, &rule("/configs/**", &grant));
+    };
+    push("first", "r");
+    secured.run("sync", 0);
+    let (mut daemon, address) = secured.serve(&[]);
+    wait("the first comparison", || {
+        get(&address, "/metrics").1.contains("treekeeper_drift_acls 0")
+    });
+    for (version, rights) in (1..).zip(["rw", "r"]) {
+        push(&format!("commit {version}"), rights);
+        wait(rights, || {
+            ["/configs", "/configs/a", "/configs/b"].map(|path| secured.acl(path))
+                == [(); 3].map(|()| format!("keeper:cdrwa solr:{rights} v{version}"))
+        });
+    }
+    daemon.messages_until_ended("-TERM");
+}

@@ -1,15 +1,12 @@
 //! How bytes, times and the words of a command are written down, in ZooKeeper and in every report.
 
-use std::fmt::Write;
-
 use jiff::Timestamp;
 
 /// Returns bytes as hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "{byte:02x}");
+    for digit in bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]) {
+        text.push(char::from(b"0123456789abcdef"[usize::from(digit)]));
     }
     text
 }

@@ -20,7 +20,7 @@ use super::object_id::is_object;
 /// The file in the mirror's directory, which nobody else may read.
 pub(super) const KEPT_BLOBS: &str = "treekeeper-blobs";
 /// Fewer files are read from git each time.
-pub(super) const FILES_MIN: usize = 10_000;
+const FILES_MIN: usize = 10_000;
 /// More bytes are not kept: git is fast enough with few big files.
 const BYTES_MAX: u64 = 512 << 20;
 /// The share of the files that may be missing until all are written again: one of this many.

@@ -10,7 +10,7 @@ use treekeeper_core::treefile::SourceFile;
 
 use super::error::{EntryKind, GitError};
 use super::file_sink::FileSink;
-use super::kept_blobs::{FILES_MIN, KeptBlobs};
+use super::kept_blobs::KeptBlobs;
 use super::listing::{Entry, Sizes, parse_listing};
 use super::mirror::Mirror;
 use super::options::ReadLimits;
@@ -37,14 +37,9 @@ impl Mirror {
     /// Reads all or nothing. A missing directory is an error, never an empty list.
     pub fn read(&mut self, revision: &Revision, limits: &ReadLimits) -> Result<Vec<SourceFile>, GitError> {
         self.repairing(|mirror| {
-            let mut files = mirror.list_tree_files(revision, limits)?.files;
-            let mut kept = match files.len() >= FILES_MIN {
-                true => KeptBlobs::open(mirror.place.mirror()),
-                false => KeptBlobs::unread(mirror.place.mirror()),
-            };
-            kept.find_all(&mut files);
+            let files = mirror.list_tree_files(revision, limits)?.files;
             let mut whole = WholeFiles::default();
-            mirror.blobs(&files, &kept, &mut whole)?;
+            mirror.blobs(&files, &KeptBlobs::default(), &mut whole)?;
             Ok(whole.0)
         })
     }

@@ -49,8 +49,14 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
             .map(edit)
             .collect(),
     );
-    let work = format!("`serve`, a manual edit is reported as drift, {znodes} znodes, in s");
-    report.add(&work, edits.ms(), none(), edits.median(), Budget::AtMost(2.0));
+    let work = format!("`serve`, a manual edit is reported as drift, {znodes} znodes, in ms");
+    report.add(
+        &work,
+        edits.ms(),
+        none(),
+        edits.median() * 1e3,
+        Budget::AtMost(2_000.0),
+    );
 }
 
 /// A daemon on a synced tree.

@@ -48,7 +48,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let megabytes = |bytes: usize| bytes as f64 / 1e6;
     report.add(
         "MB of peak memory for each extra cluster",
-        format!("{:.0} MB", megabytes(many.peak_bytes)),
+        format!("{CLUSTERS} clusters: {:.0} MB", megabytes(many.peak_bytes)),
         format!("one: {:.0} MB", megabytes(one.peak_bytes)),
         megabytes(many.peak_bytes.saturating_sub(one.peak_bytes)) / (CLUSTERS - 1) as f64,
         Budget::AtMost(3.0),

@@ -79,6 +79,8 @@ pub async fn story(scene: Rc<Scene>, rates: Rates) {
     scene.is_calm.set(true);
     world.with(|inner| inner.rates = Rates::default());
     world.join(&others).await;
+    // The last commit is random, and no grant lets it delete a protected znode.
+    actors::unprotect(&scene).await;
     roll_out(&scene, &names).await;
     scene.are_hosts_over.set(true);
     world.join(&hosts).await;

@@ -109,6 +109,8 @@ fn plan(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let opened: Vec<f64> = (0..options.runs)
         .map(|_| {
             let daemon = Daemon::planning(options.znodes, zookeeper);
+            // Waiting for the daemon has used up the requests that this address may make.
+            thread::sleep(4 * PACE);
             let (seconds, page) = timed(|| daemon.request("GET /plan HTTP/1.1", ""));
             assert!(page.contains(" to create"), "{page}");
             seconds

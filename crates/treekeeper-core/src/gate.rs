@@ -232,7 +232,10 @@ impl Blocker {
             Blocker::NoBackup { .. } => Code::NO_BACKUP,
             Blocker::Acl { fault, .. } => fault.code(),
             Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
-            Blocker::Withheld(Withheld { has_failed: true, .. }) => Code::FAILED_COMMIT,
+            Blocker::Withheld(Withheld {
+                lift: Lift::FailedCommit,
+                ..
+            }) => Code::FAILED_COMMIT,
             Blocker::Withheld(_) => Code::PROMOTION,
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
@@ -274,10 +277,7 @@ impl Blocker {
             Blocker::NoBackup { .. } => Lift::Backup,
             Blocker::Acl { fault, .. } => fault.lift(),
             Blocker::Vetoed { .. } => Lift::Veto,
-            Blocker::Withheld(Withheld { has_failed: true, .. }) => Lift::FailedCommit,
-            Blocker::Withheld(Withheld { commit, stage, .. }) => {
-                Lift::Promotion(stage.clone().map(|stage| (stage, commit.clone())))
-            }
+            Blocker::Withheld(withheld) => withheld.lift.clone(),
         }
         .into()
     }

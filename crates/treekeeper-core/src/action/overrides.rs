@@ -29,6 +29,8 @@ pub struct Overrides {
     pub overwrite: Vec<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drop_reload: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub outside_stages: bool,
     pub lock_wait_ms: Option<u64>,
 }
 
@@ -69,6 +71,7 @@ impl fmt::Display for Overrides {
             (self.adopt, ", adopting the tree"),
             (self.prune_roots, ", pruning roots"),
             (self.drop_reload, ", dropping the owed reload"),
+            (self.outside_stages, ", outside the stages"),
         ];
         let mut words: Vec<String> = flags
             .iter()

@@ -1,7 +1,10 @@
 //! The gates that come from health verdicts and stages.
 
+use std::ops::RangeInclusive;
+
 use super::{Relation, Target};
 use crate::model::cluster::ClusterReading;
+use crate::model::remedy::Lift;
 use crate::model::{ClusterVersion, Intent, Revision};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
@@ -13,6 +16,12 @@ pub struct Admission {
     pub rollback_targets: Option<Vec<Revision>>,
     /// The failed commit that an automatic rollback undoes.
     pub undoes: Option<Revision>,
+    /// When the syncs ran that it undoes, in milliseconds by the server's clock: it removes the roots created then.
+    pub undone_syncs: Vec<RangeInclusive<i64>>,
+    /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
+    pub failed_trees: Vec<(Revision, String)>,
+    /// The stage that the cluster has recorded and this configuration lacks: every new commit is refused.
+    pub unknown_stage: Option<String>,
 }
 
 /// A commit that may not be deployed now.
@@ -21,21 +30,23 @@ pub struct Withheld {
     pub commit: Revision,
     /// Safe to print.
     pub why: String,
-    /// Whether its own failure is the reason, and not a stage.
-    pub has_failed: bool,
-    /// The stage whose gates hold it back, if a promotion can skip them.
-    pub stage: Option<String>,
+    pub lift: Lift,
 }
 
 impl Admission {
-    /// Returns why `target` may not be deployed, if so.
-    pub fn refusal(&self, reading: &ClusterReading, target: &Target, intent: Intent) -> Option<Withheld> {
+    /// Returns why `target` may not be deployed, if so; `digest` returns that of its tree.
+    pub fn refusal(
+        &self,
+        reading: &ClusterReading,
+        target: &Target,
+        intent: Intent,
+        digest: impl Fn() -> Option<String>,
+    ) -> Option<Withheld> {
         let (commit, current) = (&target.revision, reading.current());
         let refused = |why: &str| Withheld {
             commit: commit.clone(),
             why: why.to_owned(),
-            has_failed: false,
-            stage: None,
+            lift: Lift::Promotion(None),
         };
         if let Some(failed) = &self.undoes {
             let is_paused = reading.version() == Ok(ClusterVersion::Paused) && !reading.state.is_applying();
@@ -51,7 +62,26 @@ impl Admission {
             return None;
         }
         if intent != Intent::Rollback {
-            return self.withheld.iter().find(|it| it.commit == *commit).cloned();
+            let outside = self.unknown_stage.as_ref().map(|stage| Withheld {
+                lift: Lift::OutsideStages,
+                ..refused(&format!(
+                    "the cluster belongs to stage {stage}, which this configuration does not give it"
+                ))
+            });
+            let inherited = || {
+                let digest = self.failed_trees.first().and_then(|_| digest())?;
+                let (failed, _) = self
+                    .failed_trees
+                    .iter()
+                    .find(|(_, tree)| digest.starts_with(tree))?;
+                let why = format!("it has the same tree as {failed:.12}, which failed here");
+                Some(Withheld {
+                    lift: Lift::FailedCommit,
+                    ..refused(&why)
+                })
+            };
+            let listed = self.withheld.iter().find(|it| it.commit == *commit).cloned();
+            return outside.or(listed).or_else(inherited);
         }
         let goes_back = matches!(target.relation, Some((Relation::Backward | Relation::Same, _)));
         let is_known = self

@@ -76,6 +76,8 @@ pub enum Lift {
     FailedCommit,
     /// The stage may not deploy the commit yet.
     Promotion(Option<(String, super::Revision)>),
+    /// The cluster belongs to a stage that the configuration lacks.
+    OutsideStages,
     /// An ACL rule names a principal that the machine does not know.
     Principal,
     /// An ACL rule does what only the machine's scope allows.

@@ -4,6 +4,7 @@ use super::{Depth, Goal, Mode, Op, Operation};
 use crate::gate::{self, Absence, Blocker, MissingHost};
 use crate::model::cluster::{Enrolment, ROLLOUT_PATH, ROSTER_PATH, Rollout};
 use crate::model::{ZnodePath, listed, utc};
+use crate::plan::TreeDigest;
 
 /// Names in one warning.
 const NAMED_MAX: usize = 5;
@@ -21,10 +22,18 @@ impl Operation {
     pub(super) fn judge(&self) -> Vec<Blocker> {
         let (policy, rules) = (&self.options.policy, &self.context.hosts);
         let mut blockers = gate::blockers(&self.cluster, self.target(), policy, rules, self.clock.now);
+        let digest = || {
+            let digest = self
+                .files
+                .digest
+                .clone()
+                .or_else(|| self.files.desired.as_deref().map(TreeDigest::of));
+            Some(digest?.force().to_owned())
+        };
         let withheld = self
             .options
             .admission
-            .refusal(&self.cluster, self.target(), policy.intent);
+            .refusal(&self.cluster, self.target(), policy.intent, digest);
         blockers.splice(..0, withheld.map(Blocker::Withheld));
         blockers
     }

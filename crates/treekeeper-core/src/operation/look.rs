@@ -97,6 +97,26 @@ impl Operation {
             .collect()
     }
 
+    /// Returns the roots that an automatic rollback removes: the undone syncs created them, and they hold nothing else.
+    fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
+        let syncs = &self.options.admission.undone_syncs;
+        let Some(failed) = self.deployed_tree().filter(|_| !syncs.is_empty()) else {
+            return BTreeSet::new();
+        };
+        let is_as_written = |id| {
+            let wanted = failed.tree.find(&live.path(id));
+            wanted.is_some_and(|wanted| failed.tree.content(wanted).data == live.content(id).data)
+        };
+        let is_undone = |top| {
+            let node = live.content(top);
+            let is_created = node.czxid == node.mzxid && syncs.iter().any(|it| it.contains(&node.mtime_ms));
+            is_created && live.walk_from(top).all(is_as_written)
+        };
+        let mut roots = self.possible_orphans();
+        roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));
+        roots
+    }
+
     /// Makes the plan from what was observed.
     pub(super) fn observed(&mut self, live: Box<LiveTree>) -> Request {
         let protections = gate::protections(&self.context.protect, &self.files.protect, &self.cluster);
@@ -203,10 +223,11 @@ impl Operation {
         match &self.goal {
             Goal::Sync => {
                 let desired = &self.planned_tree(self.desired());
+                let undone = self.undone_roots(live);
                 let prune = if self.options.policy.grants.prune_roots {
                     self.possible_orphans()
                 } else {
-                    BTreeSet::new()
+                    undone.clone()
                 };
                 let deployed_roots = match self.options.within {
                     Some(_) => BTreeSet::new(),
@@ -219,7 +240,7 @@ impl Operation {
                     protections: self.protections(protections),
                     ..DiffOptions::default()
                 };
-                let plan = match memory.as_mut().filter(|_| self.redaction.is_none()) {
+                let mut plan = match memory.as_mut().filter(|_| self.redaction.is_none()) {
                     Some(memory) => {
                         let plan = plan::diff_again(desired, live, &diff_options, memory);
                         debug_assert_eq!(plan, plan::diff(desired, live, &diff_options), "memory is true");
@@ -228,6 +249,7 @@ impl Operation {
                     None => plan::diff(desired, live, &diff_options),
                 };
                 self.memory = memory;
+                plan.losses.retain(|loss| !undone.contains(&loss.root));
                 Ok(plan)
             }
             Goal::Edit(options) => super::edit::plan(options, live),

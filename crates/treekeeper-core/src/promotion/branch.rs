@@ -7,7 +7,8 @@ use crate::model::Revision;
 /// The recent commits of the branch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Branch {
-    tip: Option<Revision>,
+    /// Newest first.
+    commits: Vec<Revision>,
     ages: BTreeMap<Revision, usize>,
 }
 
@@ -15,19 +16,24 @@ impl Branch {
     /// Returns a branch with these commits, newest first.
     pub fn new(commits: Vec<Revision>) -> Branch {
         Branch {
-            tip: commits.first().cloned(),
-            ages: commits.into_iter().zip(0..).collect(),
+            ages: commits.iter().cloned().zip(0..).collect(),
+            commits,
         }
     }
 
     /// Returns the newest commit; `None` before the first fetch.
     pub fn tip(&self) -> Option<&Revision> {
-        self.tip.as_ref()
+        self.commits.first()
     }
 
     /// Returns how many commits are newer than this one; `None` if it is not on the branch.
     pub fn age(&self, commit: &Revision) -> Option<usize> {
         self.ages.get(commit).copied()
+    }
+
+    /// Returns the commits that are newer than one of the branch, newest first.
+    pub fn after(&self, commit: &Revision) -> &[Revision] {
+        &self.commits[..self.age(commit).unwrap_or(0)]
     }
 
     /// Returns whether `commit` is on the branch and newer than `other`, which counts as older if it is not.

@@ -169,7 +169,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Returns the commits that the stage could take next, newest first.
-    fn candidates(&self) -> Vec<&'a Revision> {
+    pub(super) fn candidates(&self) -> Vec<&'a Revision> {
         let branch = &self.facts.branch;
         let mut all: Vec<&Revision> = match self.index.checked_sub(1) {
             None => branch.tip().into_iter().collect(),
@@ -204,7 +204,10 @@ impl<'a> Judge<'a> {
     fn kept_until(&self, commit: &Revision) -> Option<Timestamp> {
         let is_new = |member: &&Member| member.standing.ledger.baseline.as_ref() != Some(commit);
         let is_stuck = |member: &Member| {
-            member.unreachable.is_none() && self.needs(member, commit) && self.gate(member, commit).is_some()
+            let is_lasting = |wait| !matches!(wait, Wait::Stopped { .. } | Wait::Comparison { .. });
+            member.unreachable.is_none()
+                && self.needs(member, commit)
+                && self.gate(member, commit).is_some_and(is_lasting)
         };
         if self.facts.has_passed(self.index, commit) || self.members().any(is_stuck) {
             return None;
@@ -235,9 +238,12 @@ impl<'a> Judge<'a> {
                 wait: None,
             });
         }
+        // A cluster keeps looking at files with errors, which shows them, and notices if its configuration was the cause.
+        let invalid = self.facts.branch.newest(member.invalid());
         let commit = commit
             .into_iter()
             .chain(unapproved)
+            .chain(invalid)
             .find(|commit| self.needs(member, commit))?;
         let closed = || {
             self.closed()
@@ -256,19 +262,29 @@ impl<'a> Judge<'a> {
     /// Returns why a cluster may not have a commit other than its next one, while the stage is on `chosen`.
     fn refusal(&self, member: &Member, commit: &Revision, chosen: Option<&Revision>) -> Wait {
         let stage = self.stage.name.clone();
-        self.gate(member, commit).unwrap_or(match chosen {
-            Some(other) if other != commit => Wait::OtherCommit {
-                stage,
-                commit: other.clone(),
-            },
-            _ => Wait::Outdated { stage },
-        })
+        let is_cause =
+            |wait: &Wait| !matches!(wait, Wait::Comparison { .. }) || self.candidates().contains(&commit);
+        self.gate(member, commit)
+            .filter(is_cause)
+            .unwrap_or(match chosen {
+                Some(other) if other != commit => Wait::OtherCommit {
+                    stage,
+                    commit: other.clone(),
+                },
+                _ => Wait::Outdated { stage },
+            })
     }
 
     /// Returns why a cluster may not have a commit, whatever the time is.
     pub(super) fn gate(&self, member: &Member, commit: &Revision) -> Option<Wait> {
-        if let Some((cluster, verdict)) = self.facts.rejection(self.index, commit) {
-            return Some(Wait::rejected(&cluster.name, verdict));
+        let rejected = self.facts.rejection(self.index, commit).map(Wait::Rejected);
+        let stopped = || {
+            self.facts
+                .stop_in(self.index, commit)
+                .filter(|_| member.current() != Some(commit))
+        };
+        if let Some(wait) = rejected.or_else(stopped) {
+            return Some(wait);
         }
         if self.has_grant(member, commit, Grant::Promote) {
             return None;
@@ -278,6 +294,7 @@ impl<'a> Judge<'a> {
             stage: self.stage.name.clone(),
         };
         self.earlier_gate(commit, is_approved)
+            .or_else(|| self.facts.comparison_in(self.index, commit))
             .or_else(|| (self.stage.needs_approval && !is_approved).then(approval))
     }
 
@@ -286,10 +303,8 @@ impl<'a> Judge<'a> {
         if self.facts.branch.age(commit).is_none() {
             return Some(Wait::OffBranch);
         }
-        if let Some((cluster, verdict)) =
-            (0..self.index).find_map(|stage| self.facts.rejection(stage, commit))
-        {
-            return Some(Wait::rejected(&cluster.name, verdict));
+        if let Some(rejection) = (0..self.index).find_map(|stage| self.facts.rejection(stage, commit)) {
+            return Some(Wait::Rejected(rejection));
         }
         // It had passed when it was approved, which may be longer ago than a ledger reaches.
         let has_dropped_it = |member: &Member| {
@@ -328,7 +343,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Makes the clusters beyond `max_parallel` wait, and returns when the first busy one times out.
+    /// Makes the clusters beyond `max_parallel` wait, and returns when an approval has reached all of them.
     ///
     /// The order depends only on the facts, so replicas that lead different clusters agree on it.
     fn take_turns(
@@ -338,11 +353,11 @@ impl<'a> Judge<'a> {
         aims: &mut BTreeMap<String, Aim>,
     ) -> Option<Timestamp> {
         let limit = self.stage.max_parallel?;
-        let reachable = self.members().filter(|member| member.unreachable.is_none());
-        let busy = reachable.clone().filter_map(|member| member.verdict(commit));
-        let busy = busy.filter(|it| it.state == VerdictState::Watching && !it.watch.is_settled);
-        let ends = busy.filter_map(|it| it.since.checked_add(self.stage.timeout).ok());
-        let ends: Vec<Timestamp> = ends.filter(|end| *end > self.now).collect();
+        // A cluster without a verdict keeps its turn, however long that takes and even if it cannot be reached.
+        let busy = self.members().filter_map(|member| member.verdict(commit));
+        let busy = busy
+            .filter(|it| it.state == VerdictState::Watching && !it.is_settled())
+            .count();
         // An approval reaches the clusters one by one, and those that get it later keep their places.
         let approvals = self.members().flat_map(|it| &it.standing.ledger.approvals);
         let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
@@ -362,13 +377,13 @@ impl<'a> Judge<'a> {
                 is_hindered,
             )
         });
-        for member in queue.into_iter().skip(limit.saturating_sub(ends.len())) {
+        for member in queue.into_iter().skip(limit.saturating_sub(busy)) {
             let aim = aims
                 .get_mut(&member.name)
                 .filter(|aim| aim.wait.is_none() && member.standing.applying.is_none());
             aim.into_iter()
                 .for_each(|aim| aim.wait = Some(Wait::Turn { limit }));
         }
-        ends.into_iter().chain(spreads_until).min()
+        spreads_until
     }
 }

@@ -1,5 +1,6 @@
 //! The input of every decision about promotion: the stages, the branch, and the state of each cluster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,6 +46,8 @@ pub struct Member {
     pub standing: Standing,
     /// Why it cannot be read now; safe to print.
     pub unreachable: Option<String>,
+    /// The digests of some commits' trees for this cluster; `None` for files with errors.
+    pub trees: Arc<BTreeMap<Revision, Option<String>>>,
 }
 
 /// The state of one cluster.
@@ -138,19 +141,5 @@ impl Facts {
     /// Returns whether a commit has passed in every cluster of a stage.
     pub fn has_passed(&self, stage: usize, commit: &Revision) -> bool {
         self.members_of(stage).all(|member| member.has_passed(commit))
-    }
-
-    /// Returns a cluster of a stage in which a commit failed or was rolled back.
-    pub fn rejection(&self, stage: usize, commit: &Revision) -> Option<(&Member, &Verdict)> {
-        self.members_of(stage)
-            .find_map(|member| Some((member, member.verdict(commit).filter(|it| it.is_rejected())?)))
-    }
-
-    /// Returns the commits that failed or were rolled back in a stage.
-    pub(super) fn rejected(&self, stage: usize) -> impl Iterator<Item = &Revision> {
-        let verdicts = self
-            .members_of(stage)
-            .flat_map(|member| &member.standing.ledger.verdicts);
-        verdicts.filter(|it| it.is_rejected()).map(|it| &it.commit)
     }
 }

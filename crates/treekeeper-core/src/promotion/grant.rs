@@ -36,7 +36,8 @@ impl Facts {
             _ if self.branch.age(commit).is_none() => Some(Wait::OffBranch),
             Grant::Approve if !self.stages[stage].needs_approval => return Err(GrantFault::NotRequired),
             Grant::Approve => rejection
-                .map(|(member, verdict)| Wait::rejected(&member.name, verdict))
+                .clone()
+                .map(Wait::Rejected)
                 .or_else(|| Judge::new(self, stage, now).earlier_gate(commit, false)),
             Grant::Promote => None,
         };

@@ -4,6 +4,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::rejection::Rejection;
+use super::trees::short_digest;
 use crate::model::cluster::ClusterReading;
 use crate::model::{Revision, printable};
 
@@ -15,8 +17,11 @@ pub(super) const VERDICTS_MAX: usize = 100;
 
 const APPROVALS_MAX: usize = 20;
 
-/// Digits of the tree digest that a verdict keeps.
-const DIGEST_DIGITS: usize = 32;
+/// How many admitted commits are remembered: more than one only while syncs race.
+const ADMITTED_MAX: usize = 4;
+
+/// How many top-level znodes that no file defines are remembered and named.
+const ORPHANS_MAX: usize = 20;
 
 /// The verdicts and approvals of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +34,22 @@ pub struct Ledger {
     /// One for each commit, oldest first.
     pub verdicts: Vec<Verdict>,
     pub approvals: Vec<Approval>,
+    /// The rejections that are no verdicts of this cluster: of its files, by reverts, and in the rest of its stage.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rejections: Vec<Rejection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage: Option<StageRecord>,
+    /// The last commits that the gates of its stage have let through.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub admitted: Vec<Revision>,
+}
+
+/// The record that a cluster belongs to a stage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StageRecord {
+    pub name: String,
+    /// The name of the cluster's section.
+    pub cluster: String,
 }
 
 /// The result of watching one commit in one cluster.
@@ -59,6 +80,21 @@ pub struct Verdict {
     /// The reload or required command that must succeed before it can pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owed: Option<String>,
+    /// Why its time does not count: the znodes that no longer hold what it wrote, or why they cannot be compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub differs: Option<String>,
+    /// Whether the timeout of its stage has ended without a verdict.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overdue: bool,
+    /// Whether it was deployed without the gates of the cluster's stage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub outside_stages: bool,
+    /// Its top-level znodes that the rollback has left.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<String>,
+    /// Why the check also fails after the rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub still_unhealthy: Option<String>,
     /// Whether a reload was owed for it that is not known to have succeeded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
@@ -106,6 +142,19 @@ pub(super) struct Progress {
     /// Set if a reload or a required command refused it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refusal: Option<RefusalResponse>,
+    /// All failed checks, in a row or not.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub failed_checks: u32,
+    /// Whether the cluster has not been healthy since it was rolled back from this commit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_rechecking: bool,
+    /// The top-level znodes that no file defined when it was deployed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub orphans: Vec<String>,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// A person's permission for one commit.
@@ -150,7 +199,15 @@ impl Verdict {
     /// Returns whether its hosts have converged and its health period is over, even if the soak is not.
     pub fn is_settled(&self) -> bool {
         self.state == VerdictState::Passed
-            || (self.state == VerdictState::Watching && self.watch.is_settled && self.failures == 0)
+            || (self.state == VerdictState::Watching
+                && self.watch.is_settled
+                && self.failures == 0
+                && self.differs.is_none())
+    }
+
+    /// Returns whether it is watched, and was deployed by a sync while the ledger existed.
+    pub fn is_new_deployment(&self) -> bool {
+        self.state == VerdictState::Watching && !self.watch.only_reports
     }
 
     /// Returns whether its failure still awaits a stop or a rollback.
@@ -170,6 +227,11 @@ impl Verdict {
             rolled_back_to: None,
             no_rollback: None,
             owed: None,
+            differs: None,
+            overdue: false,
+            outside_stages: false,
+            left: Vec::new(),
+            still_unhealthy: None,
             is_unloaded: false,
             is_fix: false,
             watch: Progress {
@@ -179,6 +241,15 @@ impl Verdict {
         }
     }
 
+    /// Forgets the progress of its watch, but not its tree.
+    fn end_watch(&mut self) {
+        (self.owed, self.differs, self.overdue) = (None, None, false);
+        self.watch = Progress {
+            tree: self.watch.tree.take(),
+            ..Progress::default()
+        };
+    }
+
     /// Continues the watch of a commit with the same tree.
     fn inherit(&mut self, previous: &Verdict) {
         match previous.state {
@@ -186,6 +257,7 @@ impl Verdict {
             VerdictState::Watching => {
                 (self.healthy_ms, self.required_ms) = (previous.healthy_ms, previous.required_ms);
                 (self.failures, self.watch) = (previous.failures, previous.watch.clone());
+                self.differs.clone_from(&previous.differs);
             }
             _ => {}
         }
@@ -267,11 +339,11 @@ impl Ledger {
         };
         let state = cluster.state.state().filter(|_| !cluster.state.is_applying());
         let tree = state.and_then(|state| state.tree_sha256.as_deref());
-        let mut new = Verdict::new(
-            commit.clone(),
-            tree.map(|it| format!("{it:.DIGEST_DIGITS$}")),
-            now,
-        );
+        let mut new = Verdict::new(commit.clone(), tree.map(short_digest), now);
+        let orphans = state.iter().flat_map(|state| &state.orphans).take(ORPHANS_MAX);
+        new.watch.orphans = orphans
+            .map(|root| printable(&format!("/{root}")).into_owned())
+            .collect();
         let left = self
             .current
             .replace(commit.clone())
@@ -281,11 +353,13 @@ impl Ledger {
             return self.go_back(place, new);
         }
         new.watch.only_reports = self.verdicts.is_empty() && self.baseline.as_ref() == Some(&commit);
+        new.outside_stages =
+            self.stage.is_some() && cluster.pin().is_none() && !self.admitted.contains(&commit);
         if let Some(previous) = left.map(|left| &mut self.verdicts[left]) {
             if new.watch.tree.is_some() && new.watch.tree == previous.watch.tree && !has_changed_acls {
                 new.inherit(previous);
             }
-            (previous.watch, previous.owed) = (Progress::default(), None);
+            previous.end_watch();
             if previous.state == VerdictState::Watching {
                 previous.state = VerdictState::Superseded;
             }
@@ -293,6 +367,18 @@ impl Ledger {
         self.verdicts.retain(|verdict| verdict.commit != commit);
         self.verdicts.push(new);
         self.trim();
+    }
+
+    /// Records the cluster's stage, and the commit that its gates have let through for a sync that is about to start.
+    pub fn admit(&mut self, stage: &StageRecord, commit: Option<&Revision>) {
+        self.stage = Some(stage.clone());
+        if let Some(commit) =
+            commit.filter(|it| Some(*it) != self.current.as_ref() && !self.admitted.contains(it))
+        {
+            self.admitted.push(commit.clone());
+            self.admitted
+                .drain(..self.admitted.len().saturating_sub(ADMITTED_MAX));
+        }
     }
 
     /// Records an approval; a promotion also lifts an earlier rejection of its commit.
@@ -309,6 +395,7 @@ impl Ledger {
 
     /// Lifts the rejection of a commit; if the cluster has it, it is watched again.
     pub fn forgive(&mut self, commit: &Revision, now: Timestamp) {
+        self.rejections.retain(|it| it.commit != *commit);
         let Some(place) = self
             .place(commit)
             .filter(|place| self.verdicts[*place].is_rejected())
@@ -329,12 +416,21 @@ impl Ledger {
 
     /// Rejects everything that a rollback to the verdict at `place` has undone; `None` is before all verdicts.
     fn go_back(&mut self, place: Option<usize>, mut new: Verdict) {
-        for undone in &mut self.verdicts[place.map_or(0, |place| place + 1)..] {
+        let is_unwatched = place.is_some_and(|place| self.verdicts[place].state == VerdictState::Passed);
+        let undone = &mut self.verdicts[place.map_or(0, |place| place + 1)..];
+        let mut left = std::mem::take(&mut new.watch.orphans);
+        left.retain(|root| undone.iter().all(|it| !it.watch.orphans.contains(root)));
+        for undone in undone.iter_mut() {
             undone.rolled_back_to.get_or_insert_with(|| new.commit.clone());
-            (undone.watch, undone.owed, undone.is_fix) = (Progress::default(), None, false);
+            undone.end_watch();
+            (undone.is_fix, undone.still_unhealthy) = (false, None);
             if undone.state != VerdictState::Failed {
                 (undone.state, undone.reason) = (VerdictState::RolledBack, None);
             }
+        }
+        if let Some(last) = undone.last_mut() {
+            (last.left, last.watch.is_rechecking) =
+                (left, is_unwatched && last.state == VerdictState::Failed);
         }
         new.watch.only_reports = true;
         match place.map(|place| &mut self.verdicts[place]) {

@@ -10,6 +10,9 @@ mod facts;
 mod follow_up;
 mod grant;
 mod ledger;
+mod recheck;
+mod rejection;
+mod trees;
 mod wait;
 mod watch;
 
@@ -18,7 +21,9 @@ pub use calendar::{Calendar, Freeze, Window};
 pub use decide::{Aim, Decision, Outlook};
 pub use facts::{Facts, Member, Stage, Standing, Trouble};
 pub use grant::GrantFault;
-pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, Verdict, VerdictState};
+pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
+pub use rejection::{Cause, Rejection};
+pub use trees::short_digest;
 pub use wait::Wait;
 pub use watch::{Due, HostsState, OnFailure, WatchRules};
 

@@ -18,6 +18,7 @@ const RULES: WatchRules = WatchRules {
     soak: Duration::from_secs(60),
     failures: 2,
     on_failure: OnFailure::Rollback,
+    timeout: Some(Duration::from_secs(90_000)),
 };
 
 fn commit(digit: char) -> Revision {
@@ -85,6 +86,11 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
             ..Standing::default()
         },
         unreachable: None,
+        trees: Arc::new(
+            ('1'..=tip)
+                .map(|digit| (commit(digit), Some(digit.to_string())))
+                .collect(),
+        ),
     };
     let members = dev.iter().enumerate().map(|it| member(0, it));
     Facts {
@@ -331,11 +337,11 @@ fn a_rollback_goes_to_the_last_pass_and_is_never_rolled_back() {
         failed.due(&HostsState::Converged, &RULES, at(20)),
         Due::Response(0)
     );
-    for story in ["1+ 2+ 3 4! 2", "1+ 3 4! 3!"] {
-        assert_eq!(
-            ledger(story).due(&HostsState::Converged, &RULES, at(20)),
-            Due::Nothing
-        );
+    for (story, due) in [
+        ("1+ 2+ 3 4! 2", Due::CheckIn(Duration::ZERO)),
+        ("1+ 3 4! 3!", Due::Nothing),
+    ] {
+        assert_eq!(ledger(story).due(&HostsState::Converged, &RULES, at(20)), due);
     }
     let mut adopted = Ledger::first(&reading('1', '1', false));
     ['1', '2']
@@ -360,3 +366,5 @@ fn a_full_ledger_keeps_the_last_pass() {
     );
     assert_eq!(Ledger::read(&ledger.to_bytes()), Ok(ledger));
 }
+
+mod failing_closed;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::ledger::{Verdict, VerdictState};
+use super::rejection::Rejection;
 use crate::model::{Revision, utc};
 
 /// A reason why a cluster may not deploy a commit now; `Display` is safe to print.
@@ -12,8 +12,12 @@ pub enum Wait {
     OffBranch,
     #[error("it has not passed stage {stage}")]
     NotPassed { stage: String },
-    #[error("it {} in {cluster}", if *has_failed { "failed" } else { "was rolled back" })]
-    Rejected { cluster: String, has_failed: bool },
+    #[error("it {0}")]
+    Rejected(Rejection),
+    #[error("{cluster} was stopped before it passed there")]
+    Stopped { cluster: String },
+    #[error("its tree has not been compared yet with the one that failed or was stopped in {cluster}")]
+    Comparison { cluster: String },
     #[error("stage {stage} requires an approval")]
     Approval { stage: String },
     #[error("stage {stage} is on {commit:.12}")]
@@ -29,13 +33,4 @@ pub enum Wait {
     },
     #[error("the stage deploys to {limit} at a time, and other clusters are first")]
     Turn { limit: usize },
-}
-
-impl Wait {
-    pub(super) fn rejected(cluster: &str, verdict: &Verdict) -> Wait {
-        Wait::Rejected {
-            cluster: cluster.to_owned(),
-            has_failed: verdict.state == VerdictState::Failed,
-        }
-    }
 }

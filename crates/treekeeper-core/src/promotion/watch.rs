@@ -17,6 +17,12 @@ use crate::model::{ClusterVersion, listed, printable};
 /// Characters of a reason that a verdict keeps.
 const REASON_MAX: usize = 320;
 
+/// A commit fails if one in this many of its checks does, in a row or not.
+const FAILED_SHARE: u64 = 5;
+
+/// Znodes that a sentence names.
+const NAMED_MAX: usize = 5;
+
 /// The rules of a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WatchRules {
@@ -29,6 +35,8 @@ pub struct WatchRules {
     /// Failed checks in a row that fail a deployment.
     pub failures: u32,
     pub on_failure: OnFailure,
+    /// The timeout of the cluster's stage.
+    pub timeout: Option<Duration>,
 }
 
 /// The response to a failed deployment.
@@ -69,6 +77,23 @@ impl WatchRules {
     /// Returns how long a commit must be healthy to pass.
     pub fn required(&self) -> Duration {
         self.period.max(self.soak)
+    }
+
+    /// Returns how many failed checks fail a commit, even if they are not in a row.
+    fn failed_checks_max(&self) -> u64 {
+        let checks = milliseconds(self.required()).div_ceil(milliseconds(self.every).max(1));
+        checks.div_ceil(FAILED_SHARE).max(self.failures.into())
+    }
+
+    /// Returns the time until a verdict is overdue. A timeout that is shorter than the soak starts after it.
+    fn until_overdue(&self, verdict: &Verdict, now: Timestamp) -> Option<Duration> {
+        let (timeout, required) = (self.timeout?, self.required());
+        let limit = if timeout > required {
+            timeout
+        } else {
+            required + timeout.max(self.every * 2)
+        };
+        Some(limit.saturating_sub(now.duration_since(verdict.since).try_into().unwrap_or_default()))
     }
 }
 
@@ -121,7 +146,9 @@ impl Ledger {
         match hosts {
             HostsState::Failed(reason) => verdict.fail(reason, rules),
             HostsState::Converged if verdict.owed.is_some() => verdict.watch.is_counting = false,
-            HostsState::Converged if verdict.watch.is_proven => verdict.state = VerdictState::Passed,
+            HostsState::Converged if verdict.watch.is_proven => {
+                (verdict.state, verdict.overdue) = (VerdictState::Passed, false)
+            }
             HostsState::Converged => {}
             HostsState::Converging => verdict.watch.is_counting = false,
         }
@@ -135,23 +162,41 @@ impl Ledger {
         if let Some(begun) = verdict.watch.responses {
             return Due::Response(begun);
         }
-        if verdict.state != VerdictState::Watching || verdict.watch.is_proven {
+        if let Some(failed) = self.rechecked() {
+            return Due::CheckIn(failed.until_check(rules.every, now));
+        }
+        if verdict.state != VerdictState::Watching {
             return Due::Nothing;
+        }
+        if verdict.watch.is_proven {
+            let left = rules.until_overdue(verdict, now).filter(|_| !verdict.overdue);
+            return left.map_or(Due::Nothing, Due::CheckIn);
         }
         let left = |goal: Duration| goal.saturating_sub(Duration::from_millis(verdict.healthy_ms));
         let interval = match (hosts, verdict.failures) {
-            _ if verdict.owed.is_some() => rules.every,
+            _ if verdict.owed.is_some() || verdict.differs.is_some() => rules.every,
             (HostsState::Converged, 0) if !verdict.watch.is_counting => Duration::ZERO,
             (HostsState::Converged, 0) if !verdict.watch.is_settled => rules.every.min(left(rules.period)),
             (HostsState::Converged, 0) => rules.every.min(left(rules.required())),
             _ => rules.every,
         };
-        // The clock of an earlier leader may have been ahead.
-        let elapsed = verdict
-            .watch
-            .checked_at
-            .and_then(|at| now.duration_since(at).try_into().ok());
-        Due::CheckIn(interval.saturating_sub(elapsed.unwrap_or(interval)))
+        Due::CheckIn(verdict.until_check(interval, now))
+    }
+
+    /// Records which of the znodes that the watched commit wrote hold something else, or why that is not known.
+    pub fn note_differences(&mut self, paths: Result<&[String], &str>) {
+        if let Some(verdict) = self.watched() {
+            verdict.differs = match paths {
+                Ok([]) => None,
+                Ok(paths) => Some(format!(
+                    "another client has changed {} since the sync",
+                    listed(paths, NAMED_MAX)
+                )),
+                Err(why) => Some(format!("its znodes cannot be compared: {why}")),
+            }
+            .as_deref()
+            .map(shortened);
+        }
     }
 
     /// Records the result of a check with its duration, and the state of the hosts after it.
@@ -162,6 +207,9 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
+        if self.rechecked().is_some() {
+            return self.note_recheck(result, hosts, rules, now);
+        }
         let Some(verdict) = self.watched() else {
             return;
         };
@@ -171,7 +219,10 @@ impl Ledger {
             .replace(now)
             .map(|at| now.duration_since(at));
         let elapsed: Duration = elapsed.and_then(|it| it.try_into().ok()).unwrap_or_default();
-        let is_good = result.is_ok() && *hosts == HostsState::Converged && verdict.owed.is_none();
+        let is_good = result.is_ok()
+            && *hosts == HostsState::Converged
+            && verdict.owed.is_none()
+            && verdict.differs.is_none();
         if std::mem::replace(&mut verdict.watch.is_counting, is_good) && is_good {
             let counted = milliseconds(elapsed.min(rules.every + took));
             verdict.healthy_ms = verdict.healthy_ms.saturating_add(counted);
@@ -179,13 +230,23 @@ impl Ledger {
         verdict.reason = result.err().map(shortened);
         verdict.failures = result.map_or(verdict.failures.saturating_add(1), |()| 0);
         verdict.watch.is_settled |= is_good && verdict.healthy_ms >= milliseconds(rules.period);
+        let failed_checks = verdict.watch.failed_checks.saturating_add(result.is_err().into());
+        verdict.watch.failed_checks = failed_checks;
         match result {
             Err(reason) if verdict.failures >= rules.failures => verdict.fail(reason, rules),
+            Err(reason) if u64::from(failed_checks) >= rules.failed_checks_max() => {
+                verdict.fail(
+                    &format!("{failed_checks} checks have failed, and in the last {reason}"),
+                    rules,
+                );
+            }
             Ok(()) if is_good && verdict.healthy_ms >= milliseconds(rules.required()) => {
                 verdict.state = VerdictState::Passed;
             }
             _ => {}
         }
+        verdict.overdue = verdict.state == VerdictState::Watching
+            && rules.until_overdue(verdict, now) == Some(Duration::ZERO);
     }
 
     /// Records that the response to the current commit's failure begins, so that it cannot be repeated forever.
@@ -212,8 +273,18 @@ impl Ledger {
 }
 
 impl Verdict {
+    fn until_check(&self, interval: Duration, now: Timestamp) -> Duration {
+        // The clock of an earlier leader may have been ahead.
+        let elapsed = self
+            .watch
+            .checked_at
+            .and_then(|at| now.duration_since(at).try_into().ok());
+        interval.saturating_sub(elapsed.unwrap_or(interval))
+    }
+
     fn fail(&mut self, reason: &str, rules: &WatchRules) {
         (self.state, self.reason) = (VerdictState::Failed, Some(shortened(reason)));
+        self.overdue = false;
         let responds = rules.on_failure != OnFailure::Report && !self.watch.only_reports;
         self.watch.responses = responds.then_some(0);
     }
@@ -221,10 +292,12 @@ impl Verdict {
     /// Returns one sentence about it, without a full stop; safe to print.
     pub fn sentence(&self) -> String {
         let (commit, reason) = (&self.commit, self.reason.as_deref().unwrap_or_default());
+        let left = (!self.left.is_empty()).then(|| format!(", which left {}", listed(&self.left, NAMED_MAX)));
         let back = self
             .rolled_back_to
             .as_ref()
-            .map(|to| format!(" was rolled back to {to:.12}"));
+            .map(|to| format!(" was rolled back to {to:.12}{}", left.unwrap_or_default()));
+        let obstacle = self.owed.as_ref().or(self.differs.as_ref());
         let text = match (self.state, back, &self.no_rollback) {
             (VerdictState::Passed, ..) => format!("{commit:.12} has passed"),
             (VerdictState::Superseded, ..) => format!("{commit:.12} was replaced before it passed"),
@@ -234,12 +307,10 @@ impl Verdict {
                 format!("{commit:.12} failed: {reason}; it was not rolled back: {why}")
             }
             (VerdictState::Failed, None, None) => format!("{commit:.12} failed: {reason}"),
-            (VerdictState::Watching, ..) if self.owed.is_some() => {
-                format!(
-                    "{commit:.12} has not passed: {}",
-                    self.owed.as_deref().unwrap_or_default()
-                )
-            }
+            (VerdictState::Watching, ..) if obstacle.is_some() => format!(
+                "{commit:.12} has not passed: {}",
+                obstacle.map_or("", String::as_str)
+            ),
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 format!("{commit:.12} is unhealthy: {reason}")
             }
@@ -250,6 +321,13 @@ impl Verdict {
                 format!("{commit:.12} has not been checked yet")
             }
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
+        };
+        let text = match &self.still_unhealthy {
+            Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
+            None if self.overdue && self.state == VerdictState::Watching => {
+                format!("{text}; the stage's timeout has ended without a verdict")
+            }
+            None => text,
         };
         printable(&text).into_owned()
     }

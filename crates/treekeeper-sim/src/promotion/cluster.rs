@@ -19,6 +19,7 @@ pub(super) const RULES: WatchRules = WatchRules {
     soak: Duration::from_secs(SOAK as u64),
     failures: 2,
     on_failure: OnFailure::Rollback,
+    timeout: None,
 };
 
 /// A cluster with its stored ledger.
@@ -131,6 +132,7 @@ impl Cluster {
                 ..Standing::default()
             },
             unreachable: (!self.is_reachable(second)).then(|| "no connection".to_owned()),
+            trees: Arc::default(),
         }
     }
 }

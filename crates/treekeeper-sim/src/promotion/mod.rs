@@ -200,6 +200,16 @@ impl Story {
                 .collect(),
             branch: Arc::clone(&self.branch),
         };
+        for place in 0..facts.members.len() {
+            let tree = |commit: Revision| {
+                (
+                    commit.clone(),
+                    Some(self.commits[number(&commit)].tree.to_string()),
+                )
+            };
+            let missing = facts.missing_trees(&facts.members[place]);
+            facts.members[place].trees = Arc::new(missing.into_iter().map(tree).collect());
+        }
         self.sabotage(&mut facts, second);
         facts
     }

@@ -1,0 +1,61 @@
+//! What follows a failure: the ways out of it, and the check that tells whether a rollback has helped.
+
+use jiff::Timestamp;
+
+use super::ledger::{Ledger, Verdict, VerdictState};
+use super::watch::{HostsState, WatchRules, shortened};
+use crate::model::cluster::FailedDeploy;
+
+impl Ledger {
+    /// Returns the failed commit that the cluster was rolled back from, until a check has been healthy since.
+    pub fn rechecked(&self) -> Option<&Verdict> {
+        self.verdicts
+            .last()
+            .filter(|it| it.watch.is_rechecking && it.rolled_back_to == self.current)
+    }
+
+    /// Returns whether a check or a response is due, now or later.
+    pub fn is_open(&self) -> bool {
+        let is_open = |it: &Verdict| it.state == VerdictState::Watching || it.is_responding();
+        self.current_verdict().is_some_and(is_open) || self.rechecked().is_some()
+    }
+
+    /// Returns the cluster's commit if it has failed, with the commit to return to.
+    pub fn failed_deploy(&self) -> Option<FailedDeploy> {
+        let failed = self
+            .current_verdict()
+            .filter(|it| it.state == VerdictState::Failed)?;
+        Some(FailedDeploy {
+            commit: failed.commit.clone(),
+            hosts: Vec::new(),
+            last_good: self.last_good().cloned(),
+        })
+    }
+
+    /// Records a check after a rollback, which counts once the hosts have returned too.
+    pub(super) fn note_recheck(
+        &mut self,
+        result: Result<(), &str>,
+        hosts: &HostsState,
+        rules: &WatchRules,
+        now: Timestamp,
+    ) {
+        let Some(verdict) = self.verdicts.last_mut() else {
+            return;
+        };
+        verdict.watch.checked_at = Some(now);
+        match (hosts, result) {
+            (HostsState::Converging, _) => {}
+            (HostsState::Failed(reason), _) => verdict.still_unhealthy = Some(shortened(reason)),
+            (HostsState::Converged, Ok(())) => {
+                (verdict.watch.is_rechecking, verdict.still_unhealthy) = (false, None)
+            }
+            (HostsState::Converged, Err(reason)) => {
+                verdict.watch.failed_checks = verdict.watch.failed_checks.saturating_add(1);
+                if verdict.watch.failed_checks >= rules.failures {
+                    verdict.still_unhealthy = Some(shortened(reason));
+                }
+            }
+        }
+    }
+}

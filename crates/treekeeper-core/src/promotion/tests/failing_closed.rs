@@ -1,0 +1,157 @@
+//! The rules that keep a bad or unjudged commit from spreading.
+
+use super::*;
+
+fn own(facts: &mut Facts, member: usize) -> &mut Ledger {
+    Arc::make_mut(&mut facts.members[member].standing.ledger)
+}
+
+fn give_tree(facts: &mut Facts, member: usize, (digit, tree): (char, char)) {
+    Arc::make_mut(&mut facts.members[member].trees).insert(commit(digit), Some(tree.to_string()));
+}
+
+/// Stores in each reachable cluster what the others share with it.
+fn share(facts: &mut Facts) {
+    for place in 0..facts.members.len() {
+        let member = facts.members[place].clone();
+        own(facts, place).rejections = member
+            .standing
+            .ledger
+            .with_shared(&member.name, &facts.to_share(&member));
+    }
+}
+
+fn forget(facts: &mut Facts, member: usize) {
+    facts.members[member].standing = Standing::default();
+    facts.members[member].unreachable = Some("down".to_owned());
+}
+
+fn held_back(facts: &Facts, stage: usize, cluster: &str) -> String {
+    let held = facts.decide(stage, at(0)).outlook(cluster).held_back;
+    held.iter()
+        .filter_map(|aim| aim.wait.as_ref())
+        .map(Wait::to_string)
+        .collect()
+}
+
+#[test]
+fn a_copy_of_a_failure_counts_while_its_cluster_is_away_and_ends_with_it() {
+    let mut facts = fleet('3', &["1+ 2+ 3+"], &["1+ 2! 1", "1+"]);
+    give_tree(&mut facts, 1, ('3', '2'));
+    share(&mut facts);
+    let mut restarted = facts.clone();
+    forget(&mut restarted, 1);
+    share(&mut restarted);
+    assert_eq!(
+        restarted.rejection(1, &commit('2')).unwrap().to_string(),
+        "failed in prod-1"
+    );
+    assert!(!aims(&restarted, 0).contains("prod-2"), "{}", aims(&restarted, 0));
+    own(&mut facts, 1).forgive(&commit('2'), at(0));
+    assert_eq!(facts.rejection(1, &commit('2')), None);
+    share(&mut facts);
+    assert_eq!(own(&mut facts, 2).rejections, []);
+}
+
+#[test]
+fn a_commit_with_a_failed_tree_waits_for_the_comparison_and_then_for_a_promotion() {
+    let mut facts = fleet('3', &["1+ 2+ 3+"], &["1+ 2! 1", "1+"]);
+    facts.members[1].trees = Arc::default();
+    assert_eq!(facts.missing_trees(&facts.members[1]), [commit('3')]);
+    assert_eq!(aims(&facts, 0), "");
+    give_tree(&mut facts, 1, ('3', '2'));
+    assert_snapshot!(held_back(&facts, 1, "prod-2"), @"it has the same tree as 222222222222, which failed in prod-1");
+    assert_eq!(
+        facts.failure_warning(&commit('2')).unwrap(),
+        "222222222222 has failed in prod-1"
+    );
+    grant(&mut facts, Grant::Promote, '3').unwrap();
+    assert_eq!(aims(&facts, 0), "prod-1: 3; prod-2: 3");
+    own(&mut facts, 1).follow(&reading('3', '2', false), false, at(0));
+    assert_eq!(own(&mut facts, 1).failed_trees().count(), 0);
+}
+
+#[test]
+fn a_stop_during_a_watch_holds_the_commit_and_its_tree() {
+    let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
+    give_tree(&mut facts, 0, ('3', '2'));
+    facts.members[0].standing.trouble = Some((Trouble::Stopped, String::new()));
+    for second in [0, 9_000] {
+        assert_eq!(
+            aims(&facts, second),
+            "dev-2: 2, but dev-1 was stopped before it passed there"
+        );
+    }
+    facts.members[0].standing.trouble = None;
+    assert_eq!(aims(&facts, 0), "dev-2: 2");
+}
+
+#[test]
+fn a_timeout_never_gives_an_unjudged_commit_another_turn() {
+    let mut facts = fleet('2', &["1+ 2+"], &["1+ 2", "1+"]);
+    prod(&mut facts).max_parallel = Some(1);
+    for unreachable in [None, Some("down".to_owned())] {
+        facts.members[1].unreachable = unreachable;
+        assert!(aims(&facts, 9_000).ends_with("other clusters are first"));
+    }
+}
+
+#[test]
+fn a_revert_ends_the_soak_even_if_the_reverted_commit_passes_afterwards() {
+    let mut facts = fleet('4', &["1+ 2", "1+"], &["1+"]);
+    give_tree(&mut facts, 0, ('3', '1'));
+    assert_eq!(aims(&facts, 0), "dev-1: 4; dev-2: 4");
+    share(&mut facts);
+    check(own(&mut facts, 0), Ok(()), (0..=60).step_by(10));
+    assert_snapshot!(facts.rejection(0, &commit('2')).unwrap(), @"was reverted by 333333333333 before it passed in dev-1");
+}
+
+#[test]
+fn an_error_in_the_files_of_one_cluster_lets_the_fix_start_at_once() {
+    let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
+    own(&mut facts, 1).note_files(("dev-2", &commit('2')), Some("a.zk:1: bad"), at(0));
+    assert_eq!(aims(&facts, 0), "dev-1: 3; dev-2: 3");
+    facts.branch = Arc::new(Branch::new(vec![commit('2'), commit('1')]));
+    assert_eq!(aims(&facts, 0), "dev-2: 2, but it failed in dev-2: a.zk:1: bad");
+    own(&mut facts, 1).note_files(("dev-2", &commit('2')), None, at(0));
+    assert_eq!(aims(&facts, 0), "dev-2: 2");
+}
+
+#[test]
+fn checks_that_fail_now_and_then_fail_a_commit() {
+    let mut ledger = ledger("1+ 2");
+    check(&mut ledger, Err("it is down"), [0]);
+    check(&mut ledger, Ok(()), [10]);
+    assert_eq!(ledger.verdicts[1].state, VerdictState::Watching);
+    check(&mut ledger, Err("it is down"), [20]);
+    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 failed: 2 checks have failed, and in the last it is down");
+}
+
+#[test]
+fn time_does_not_count_while_a_written_znode_differs_and_then_the_verdict_is_overdue() {
+    let mut ledger = ledger("1+ 2");
+    ledger.note_differences(Ok(&["/app".to_owned()]));
+    check(&mut ledger, Ok(()), (0..=200).step_by(10).chain([90_000]));
+    assert_eq!(
+        ledger.due(&HostsState::Converged, &RULES, at(90_000)),
+        Due::CheckIn(RULES.every)
+    );
+    assert_snapshot!(ledger.verdicts[1].sentence(), @"222222222222 has not passed: another client has changed /app since the sync; the stage's timeout has ended without a verdict");
+    ledger.note_differences(Ok(&[]));
+    check(&mut ledger, Ok(()), (90_010..=90_070).step_by(10));
+    assert_eq!(ledger.verdicts[1].sentence(), "222222222222 has passed");
+}
+
+#[test]
+fn the_check_runs_after_a_rollback_until_it_is_healthy() {
+    let mut ledger = ledger("1+ 2! 1");
+    check(&mut ledger, Err("still down"), [20, 30]);
+    assert_snapshot!(ledger.latest().unwrap().sentence(), @"222222222222 failed and was rolled back to 111111111111: it is down; the cluster is still unhealthy: still down");
+    assert_eq!(
+        ledger.due(&HostsState::Converged, &RULES, at(30)),
+        Due::CheckIn(RULES.every)
+    );
+    check(&mut ledger, Ok(()), [40]);
+    assert_eq!(ledger.latest().unwrap().still_unhealthy, None);
+    assert_eq!(ledger.due(&HostsState::Converged, &RULES, at(50)), Due::Nothing);
+}

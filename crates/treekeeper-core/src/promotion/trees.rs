@@ -1,0 +1,207 @@
+//! The rules that compare the trees of commits: a failed tree stays failed, and a revert ends a watch.
+//!
+//! The digests come from git. [`Facts::missing_trees`] says which are needed, and a commit waits until they are known.
+
+use super::decide::Judge;
+use super::facts::{Facts, Member, Trouble};
+use super::ledger::{Ledger, Verdict, VerdictState};
+use super::rejection::{Cause, Rejection};
+use super::wait::Wait;
+use crate::model::Revision;
+
+/// The most candidates of a stage, and the most commits after a watched one, whose trees are compared.
+const COMPARED_MAX: usize = 20;
+
+/// Digits of a tree's digest that are compared and stored.
+const DIGEST_DIGITS: usize = 32;
+
+/// Returns the part of a tree's digest that is compared.
+pub fn short_digest(digest: &str) -> String {
+    format!("{digest:.DIGEST_DIGITS$}")
+}
+
+/// A commit, and the digest of its tree if that was stored.
+type Stored<'a> = (&'a Revision, Option<&'a str>);
+
+impl Verdict {
+    fn stored(&self) -> Stored<'_> {
+        (&self.commit, self.watch.tree.as_deref())
+    }
+}
+
+impl Ledger {
+    /// Returns the failed commits with their trees, unless the same tree has been given another chance or still works.
+    pub fn failed_trees(&self) -> impl Iterator<Item = (&Revision, Option<&str>)> {
+        let is_open = |(place, failed): &(usize, &Verdict)| {
+            let mut later = self.verdicts[place + 1..].iter().chain(self.current_verdict());
+            let is_same = |it: &Verdict| it.watch.tree.is_some() && it.watch.tree == failed.watch.tree;
+            failed.state == VerdictState::Failed && !later.any(|it| is_same(it) && !it.is_rejected())
+        };
+        self.verdicts
+            .iter()
+            .enumerate()
+            .filter(is_open)
+            .map(|(_, it)| it.stored())
+    }
+}
+
+impl Member {
+    fn tree<'a>(&'a self, (commit, stored): Stored<'a>) -> Option<&'a str> {
+        stored.or_else(|| self.trees.get(commit)?.as_deref())
+    }
+
+    fn has_same_tree(&self, commit: &Revision, other: Stored) -> bool {
+        self.tree((commit, None))
+            .is_some_and(|tree| Some(tree) == self.tree(other))
+    }
+
+    fn lacks(&self, (commit, stored): Stored) -> bool {
+        stored.is_none() && !self.trees.contains_key(commit)
+    }
+
+    /// Returns the verdict of a new deployment that is still watched.
+    fn soaking(&self) -> Option<&Verdict> {
+        let verdict = self.standing.ledger.current_verdict();
+        verdict.filter(|it| it.is_new_deployment())
+    }
+
+    /// Returns the verdict whose watch a stop has interrupted.
+    fn stopped(&self) -> Option<&Verdict> {
+        self.soaking()
+            .filter(|_| matches!(self.standing.trouble, Some((Trouble::Stopped, _))))
+    }
+
+    /// Returns the commit whose tree it had before that of the watched one.
+    fn previous(&self) -> Option<Stored<'_>> {
+        let (soaking, ledger) = (self.soaking()?, &self.standing.ledger);
+        let earlier = ledger.verdicts[..ledger.place(&soaking.commit)?].iter().rev();
+        let mut earlier = earlier.filter(|it| !it.is_rejected()).map(Verdict::stored);
+        let tree = soaking
+            .watch
+            .tree
+            .as_deref()
+            .filter(|_| !soaking.watch.is_proven)?;
+        earlier.find(|it| self.tree(*it) != Some(tree))
+    }
+}
+
+impl Facts {
+    /// Returns the commits whose trees for a cluster are needed, and are not in [`Member::trees`].
+    pub fn missing_trees(&self, member: &Member) -> Vec<Revision> {
+        let Some(stage) = member.stage else {
+            return Vec::new();
+        };
+        let mut wanted = self.suspects(member);
+        if !wanted.is_empty() {
+            let candidates = Judge::new(self, stage, jiff::Timestamp::MIN).candidates();
+            let newest = candidates.into_iter().take(COMPARED_MAX).chain(self.branch.tip());
+            wanted.extend(
+                newest
+                    .filter(|it| member.verdict(it).is_none())
+                    .map(|it| (it, None)),
+            );
+        }
+        let newer: Vec<Stored> = self.possible_reverts(member).map(|it| (it, None)).collect();
+        if let Some(previous) = member.previous().filter(|_| !newer.is_empty()) {
+            wanted.extend(newer.into_iter().chain([previous]));
+        }
+        let mut missing: Vec<Revision> = wanted
+            .into_iter()
+            .filter(|it| member.lacks(*it))
+            .map(|it| it.0.clone())
+            .collect();
+        missing.sort();
+        missing.dedup();
+        missing
+    }
+
+    /// Returns the failure that a commit inherits from one with the same tree.
+    pub(super) fn inherited(&self, member: &Member, commit: &Revision) -> Option<Rejection> {
+        if !member.trees.contains_key(commit) || self.is_judged_alone(member, commit) {
+            return None;
+        }
+        let (failed, _) = self
+            .failed_in(member)
+            .find(|it| member.has_same_tree(commit, *it))?;
+        Some(Rejection::new(
+            member,
+            commit,
+            Cause::SameTree {
+                failed: failed.clone(),
+            },
+        ))
+    }
+
+    /// Returns the rejection of a watched commit whose change a newer one takes back.
+    pub(super) fn revert_in(&self, member: &Member) -> Option<Rejection> {
+        let (soaking, previous) = (member.soaking()?, member.previous()?);
+        let by = self
+            .possible_reverts(member)
+            .find(|it| member.has_same_tree(it, previous))?;
+        let rejection = Rejection::new(member, &soaking.commit, Cause::Reverted { by: by.clone() });
+        Some(rejection).filter(|it| !member.standing.ledger.is_promoted(&it.commit))
+    }
+
+    /// Returns the wait for a cluster that was stopped while it watched a commit, or one with the same tree.
+    pub(super) fn stop_in(&self, stage: usize, commit: &Revision) -> Option<Wait> {
+        let holds = |member: &&Member| {
+            let has_its_tree = |it: &Verdict| {
+                member.has_same_tree(commit, it.stored()) && !self.is_judged_alone(member, commit)
+            };
+            member
+                .stopped()
+                .is_some_and(|it| it.commit == *commit || has_its_tree(it))
+        };
+        let cluster = self.members_of(stage).find(holds)?.name.clone();
+        Some(Wait::Stopped { cluster })
+    }
+
+    /// Returns the wait for a tree that has not been compared yet with those that hold a commit back.
+    pub(super) fn comparison_in(&self, stage: usize, commit: &Revision) -> Option<Wait> {
+        let is_due = |member: &&Member| {
+            let suspects = self.suspects(member);
+            !suspects.is_empty()
+                && suspects
+                    .into_iter()
+                    .chain([(commit, None)])
+                    .any(|it| member.lacks(it))
+                && !self.is_judged_alone(member, commit)
+        };
+        let cluster = self.members_of(stage).find(is_due)?.name.clone();
+        Some(Wait::Comparison { cluster })
+    }
+
+    /// Returns whether a commit has a verdict of its own in a cluster, or a person has insisted on it.
+    fn is_judged_alone(&self, member: &Member, commit: &Revision) -> bool {
+        let mut stage = self.members.iter().filter(|it| it.stage == member.stage);
+        member.verdict(commit).is_some() || stage.any(|it| it.standing.ledger.is_promoted(commit))
+    }
+
+    fn failed_in<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
+        let copies = member.stage.filter(|_| member.unreachable.is_some());
+        let copies = copies.into_iter().flat_map(|stage| self.copies(stage));
+        let copies = copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed);
+        let all = member
+            .standing
+            .ledger
+            .failed_trees()
+            .chain(copies.map(|it| (&it.commit, it.tree.as_deref())));
+        // Ledgers of 0.3.0 kept no digests, and git may have lost a commit that left the branch.
+        all.filter(|(commit, tree)| tree.is_some() || self.branch.age(commit).is_some())
+    }
+
+    /// Returns the commits whose trees hold back every other commit with the same one.
+    fn suspects<'a>(&'a self, member: &'a Member) -> Vec<Stored<'a>> {
+        self.failed_in(member)
+            .chain(member.stopped().map(Verdict::stored))
+            .collect()
+    }
+
+    /// Returns the first commits after the watched one, and the newest.
+    fn possible_reverts<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a Revision> {
+        let newer = member
+            .soaking()
+            .map_or(&[][..], |it| self.branch.after(&it.commit));
+        newer.iter().rev().take(COMPARED_MAX).chain(newer.first())
+    }
+}

@@ -9,6 +9,7 @@ mod news;
 mod outbox;
 mod status;
 mod text;
+mod verdicts;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,6 +67,8 @@ pub enum Event {
     ApprovalRequired,
     /// A reload or an `[[after_sync]]` command has failed without failing a deployment, or has no verdict.
     AfterSyncFailed,
+    /// A deployment has neither passed nor failed by the timeout of its stage.
+    VerdictOverdue,
 }
 
 /// The longest text of a message, in characters.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
+use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::code::Code;
 use crate::model::follow_up::StepFailure;
@@ -45,7 +46,10 @@ pub(super) struct Said {
     lasting: BTreeSet<Event>,
     /// Hosts that report an error.
     failing: BTreeSet<String>,
-    /// The start of the last watch that failed, and whether its rollback was reported.
+    /// The keys of the verdicts' events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdicts: Option<BTreeSet<String>>,
+    /// Instead of them, for 0.3.0: the start of the last watch that failed, and whether its rollback was reported.
     #[serde(skip_serializing_if = "Option::is_none")]
     failed: Option<(Timestamp, bool)>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -121,23 +125,24 @@ impl Said {
     /// Returns the news of verdicts and approvals, and remembers them.
     fn of_promotion<'a>(&mut self, report: &'a ClusterStatus) -> Vec<(Event, String, &'a Revision)> {
         let mut news = Vec::new();
-        // While the response runs, it is not known yet what to report.
-        if let Some(verdict) = report
-            .verdict
-            .as_ref()
-            .filter(|it| it.state == VerdictState::Failed && !it.is_responding())
-        {
-            let failed = (verdict.since, verdict.rolled_back_to.is_some());
-            let before = self.failed.replace(failed);
-            if before.is_none_or(|(since, _)| since != verdict.since) {
-                news.push((Event::DeploymentFailed, verdict.sentence() + ".", &verdict.commit));
-            }
-            if let Some(to) = verdict.rolled_back_to.as_ref().filter(|_| before != Some(failed)) {
-                news.push((
-                    Event::RolledBack,
-                    format!("Rolled back from {:.12} to {to:.12}.", verdict.commit),
-                    &verdict.commit,
-                ));
+        if let Some(events) = verdicts::events(report) {
+            let told = self
+                .verdicts
+                .replace(events.iter().map(|it| it.key.clone()).collect());
+            let (latest, failed) = (report.verdict.as_ref().map(|it| it.since), self.failed);
+            // Without a memory, older failures are history.
+            let is_new = |it: &VerdictEvent| match (&told, failed) {
+                (Some(told), _) => !told.contains(&it.key),
+                (None, Some((since, is_back))) if since == it.since => {
+                    it.event == Event::RolledBack && !is_back
+                }
+                (None, _) => Some(it.since) >= latest,
+            };
+            for it in events.into_iter().filter(is_new) {
+                if it.event != Event::VerdictOverdue {
+                    self.failed = self.failed.max(Some((it.since, it.event == Event::RolledBack)));
+                }
+                news.push((it.event, it.text, it.commit));
             }
         }
         if let Some(commit) = report

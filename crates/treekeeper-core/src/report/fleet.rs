@@ -12,7 +12,7 @@ use super::hint::Invocation;
 use super::status::{ClusterStatus, Health, HealthReason, SyncReason, SyncStatus};
 use crate::code::Code;
 use crate::model::{Revision, printable};
-use crate::promotion::{Aim, Decision, Facts, Member, Trouble, VerdictState, Wait};
+use crate::promotion::{Aim, Decision, Facts, Member, Trouble, Wait};
 
 /// All stages and clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -65,6 +65,8 @@ pub enum ClusterCondition {
     Failed,
     Blocked,
     Pinned,
+    /// Its commit was deployed without the gates of its stage.
+    Ungated,
     Drifted,
     Paused,
     /// Its next commit is due.
@@ -211,7 +213,19 @@ impl ClusterReport {
             .drift
             .is_found()
             .then(|| format!("the tree has drifted: {}", status.drift.counted()));
+        let ungated = member
+            .standing
+            .ledger
+            .current_verdict()
+            .filter(|it| it.outside_stages && member.stage.is_some());
+        let ungated = ungated.map(|it| {
+            format!(
+                "{:.12} was deployed outside the stages, without their gates",
+                it.commit
+            )
+        });
         let all = [
+            ungated.map(|why| (Is::Ungated, why)),
             member.unreachable.clone().map(|why| (Is::Unreachable, why)),
             of_standing,
             next,
@@ -272,7 +286,10 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
             !member.has_passed(commit)
                 && !lacks_approval
                 && (decision.aims.contains_key(&member.name) || !has_rejected(member))
-        }) || cluster.state == ClusterCondition::Unreachable
+        }) || matches!(
+            cluster.state,
+            ClusterCondition::Unreachable | ClusterCondition::Ungated
+        )
     };
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
     match (
@@ -284,14 +301,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
-        (_, _, Some((member, verdict))) => {
-            let how = if verdict.state == VerdictState::Failed {
-                "failed"
-            } else {
-                "was rolled back"
-            };
-            format!("Waiting for a new commit: {tip:.12} {how} in {}", member.name)
-        }
+        (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
         _ => match stage.checked_sub(1) {
             Some(before) => format!(
                 "Waiting for a newer commit to pass stage {}",

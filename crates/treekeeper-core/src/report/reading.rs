@@ -3,6 +3,7 @@
 mod sentence;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -21,7 +22,7 @@ use crate::model::follow_up::FollowUps;
 use crate::model::lock_queue::{Contender, Queue};
 use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, Zxid, printable};
-use crate::promotion::{Verdict, VerdictState};
+use crate::promotion::{Ledger, Verdict, VerdictState};
 
 /// One reading of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -77,6 +78,9 @@ pub struct ReadingReport {
     pub lock: Vec<CandidateReport>,
     /// The znodes that may not be read, and that the rest leaves out.
     pub denied: Vec<String>,
+    /// The verdicts and approvals, if the cluster is watched.
+    #[serde(skip)]
+    pub ledger: Option<Arc<Ledger>>,
     /// The reading that it is based on.
     #[serde(skip)]
     pub(super) cluster: ClusterReading,
@@ -145,6 +149,7 @@ impl ReadingReport {
             pauses: Vec::new(),
             holds: HoldReport::all(cluster, &[]),
             verdict: None,
+            ledger: None,
             after_sync: FollowUpReport::default(),
             failed_deploy: FailedDeploy::of(cluster).map(|failed| FailedDeployReport::of(&failed, None)),
             state: cluster.state.state().cloned(),
@@ -184,7 +189,17 @@ impl ReadingReport {
 
     /// Returns the failed deploy, where `newest` is the tip of the branch.
     pub(super) fn failed_deploy_before(&self, newest: Option<&str>) -> Option<FailedDeployReport> {
-        FailedDeploy::of(&self.cluster).map(|failed| FailedDeployReport::of(&failed, newest))
+        let by_verdict = || self.ledger.as_ref().filter(|_| self.stopped)?.failed_deploy();
+        FailedDeploy::of(&self.cluster)
+            .or_else(by_verdict)
+            .map(|failed| FailedDeployReport::of(&failed, newest))
+    }
+
+    /// Adds the verdicts.
+    pub fn with_ledger(mut self, ledger: Option<Arc<Ledger>>) -> ReadingReport {
+        (self.verdict, self.ledger) = (ledger.as_ref().and_then(|it| it.latest().cloned()), ledger);
+        self.failed_deploy = self.failed_deploy_before(None);
+        self
     }
 
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
@@ -221,13 +236,14 @@ impl ReadingReport {
         self.cluster.hosts_node.as_ref()?.zxid
     }
 
-    /// Returns the verdict on the cluster's commit if that has failed.
+    /// Returns the verdict on the cluster's commit if that has failed, or on the one whose rollback has not helped.
     pub fn failure(&self) -> Option<&Verdict> {
         let verdict = self
             .verdict
             .as_ref()
             .filter(|it| it.state == VerdictState::Failed);
-        verdict.filter(|it| Some(&it.commit) == self.cluster.current().as_ref())
+        verdict
+            .filter(|it| Some(&it.commit) == self.cluster.current().as_ref() || it.still_unhealthy.is_some())
     }
 
     /// Returns whether the deployed commit has failed its reload or its health check.

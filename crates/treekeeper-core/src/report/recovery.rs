@@ -11,7 +11,7 @@ use crate::model::{ClusterVersion, listed, printable, shell_word, short_version}
 /// Hosts that a sentence names.
 const NAMED_MAX: usize = 5;
 
-/// A commit whose deploy has failed on hosts.
+/// A commit whose deploy has failed on hosts, or whose failed verdict has stopped the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct FailedDeployReport {
@@ -82,20 +82,20 @@ impl FailedDeployReport {
 
     /// Returns the commit and where it failed, as the end of a sentence.
     pub fn sentence(&self) -> String {
-        format!(
-            "{}, which failed on {}",
-            short_version(&self.commit),
-            listed(&self.hosts, NAMED_MAX)
-        )
+        format!("{}, which failed {}", short_version(&self.commit), self.place())
+    }
+
+    fn place(&self) -> String {
+        if self.hosts.is_empty() {
+            "after its sync".to_owned()
+        } else {
+            format!("on {}", listed(&self.hosts, NAMED_MAX))
+        }
     }
 
     /// Returns its rows in a status.
     pub fn rows(&self) -> Vec<String> {
-        let failed = format!(
-            "failed    {} on {}",
-            short_version(&self.commit),
-            listed(&self.hosts, NAMED_MAX)
-        );
+        let failed = format!("failed    {} {}", short_version(&self.commit), self.place());
         let steps = self
             .next_steps
             .iter()

@@ -101,6 +101,7 @@ fn lifting(lift: &Lift, command: Command) -> String {
         }
         (Lift::FailedCommit, _) => "push a fix, or deploy this commit again with `treekeeper sync --force`".to_owned(),
         (Lift::Promotion(skipped), _) => promotion(skipped.as_ref()),
+        (Lift::OutsideStages, _) => "use the configuration that has the stages, or skip their gates with `treekeeper sync --outside-stages`".to_owned(),
         (Lift::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
              configuration".to_owned(),
         (Lift::Principal | Lift::AclScope | Lift::Lockout | Lift::Admin | Lift::Identities | Lift::WorldReadable(_), _) => {

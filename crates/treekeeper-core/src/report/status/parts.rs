@@ -121,7 +121,7 @@ pub enum HealthReason {
     /// The commit is in its health period or its soak.
     Watching,
     NeverSynced,
-    /// A reload has no verdict, or the verdicts or the state cannot be read.
+    /// A reload has no verdict, a verdict is overdue, or the verdicts or the state cannot be read.
     #[serde(other)]
     NoVerdict,
 }
@@ -334,7 +334,8 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
             known
                 .watch_failure
                 .clone()
-                .or(steps.owed.clone().filter(|_| steps.is_delayed)),
+                .or(steps.owed.clone().filter(|_| steps.is_delayed))
+                .or(in_state(VerdictState::Watching).filter(|_| verdict.is_some_and(|it| it.overdue))),
         ),
         (
             HealthReason::RolledBack,

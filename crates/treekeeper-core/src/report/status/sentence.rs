@@ -81,6 +81,9 @@ fn of_deployment(cluster: &ReadingReport, state: Condition) -> Option<String> {
             let failure = cluster.failure().map(Verdict::sentence);
             Some(failure.or(steps.refusal().map(ToString::to_string))? + ".")
         }
+        Condition::Unknown if cluster.verdict.as_ref().is_some_and(|it| it.overdue) => {
+            Some(cluster.verdict.as_ref()?.sentence() + ".")
+        }
         Condition::Unknown | Condition::Converging => {
             Some(format!("The tree is written, but {}.", steps.owed.as_ref()?))
         }

@@ -47,7 +47,9 @@ impl GrantArgs {
         }
         let settings = global.fleet()?;
         let stage = stage_named(&settings.stages, &self.stage)?;
-        let facts = block_on(async |cancel| fleet::survey(&settings, Some(stage), None, &cancel).await)?;
+        // A promotion warns of failures in later stages too.
+        let last = Some(stage).filter(|_| grant == Grant::Approve);
+        let facts = block_on(async |cancel| fleet::survey(&settings, last, None, &cancel).await)?;
         let commit = commit_named(&facts, &self.commit)?;
         let planned = SyncPreview {
             revision: Some(commit.to_string()),
@@ -69,6 +71,7 @@ impl GrantArgs {
             show(&plan, global)?;
         }
         if self.dry_run {
+            say::warnings(request.warning(&facts).as_slice());
             return judged.map(|_| Exit::Done);
         }
         let members = facts

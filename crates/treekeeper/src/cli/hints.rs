@@ -24,6 +24,7 @@ pub fn repeat(command: &'static str, revision: Option<&str>, overrides: &Overrid
         reader.add_switch(scope, "--allow-rewind", overrides.allow_rewind);
         reader.add_switch(scope, "--adopt", overrides.adopt);
         reader.add_switch(scope, "--prune-roots", overrides.prune_roots);
+        reader.add_switch(scope, "--outside-stages", overrides.outside_stages);
         let lists = [
             ("--take-over", &overrides.take_over),
             ("--overwrite", &overrides.overwrite),

@@ -11,7 +11,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::pauses::Hold;
 use treekeeper_core::operation::{Failure, Timestamp};
-use treekeeper_core::promotion::{Aim, Facts, Outlook, Trouble};
+use treekeeper_core::promotion::{Aim, Facts, Member, Outlook, Trouble};
 use treekeeper_core::reconciler::{Event, Syncing};
 
 use super::promoter::Promoter;
@@ -75,6 +75,10 @@ impl FleetFacts for Membership {
             }
             Ok(self.promoter.facts())
         })
+    }
+
+    fn members<'a>(&'a self, _: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
+        Box::pin(std::future::ready(self.promoter.facts().members))
     }
 }
 

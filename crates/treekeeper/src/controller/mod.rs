@@ -24,6 +24,7 @@ mod promoter;
 mod reader;
 mod replicas;
 mod source;
+mod stage;
 mod watcher;
 mod work;
 
@@ -89,11 +90,16 @@ impl Settings {
     /// Returns the service that runs the daemon's syncs, actions and queries.
     pub fn service(&self) -> ClusterService {
         let gates = self.membership.as_ref().and_then(Membership::gates);
+        let section = self
+            .membership
+            .as_ref()
+            .filter(|it| it.source.is_some())
+            .map(|it| it.name.clone());
         ClusterService::of_daemon(
             self.syncer.clone(),
             self.repository.clone(),
             self.health.clone(),
-            gates,
+            (gates, section),
         )
     }
 }
@@ -238,7 +244,16 @@ impl Daemon {
             notices: self.notices.clone(),
         };
         let desk = OptionFuture::from(self.desk.take().map(|desk| desk.run(cancel)));
-        tokio::join!(self.reconcile(cancel), desk, watcher.run(cancel));
+        let stage = stage::StageTask {
+            settings: self.settings.clone(),
+            board: Arc::clone(&self.board),
+        };
+        tokio::join!(
+            self.reconcile(cancel),
+            desk,
+            watcher.run(cancel),
+            cancel.run_until_cancelled(stage.run())
+        );
     }
 
     async fn reconcile(mut self, cancel: &CancellationToken) {

@@ -146,7 +146,8 @@ impl Observer {
                     return;
                 }
                 Some((before, _)) if before.commit == read.commit => {
-                    (read.drift, read.verdict, read.files) = (before.drift, before.verdict, before.files)
+                    read = read.with_ledger(before.ledger);
+                    (read.drift, read.files) = (before.drift, before.files)
                 }
                 // The work has deployed a commit, and its look has not ended.
                 _ => {

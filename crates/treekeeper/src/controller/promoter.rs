@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
+use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{Branch, Facts, Member, Outlook, Stage, Standing};
 
@@ -14,6 +15,9 @@ use super::changes::{Changes, Topic};
 
 /// How long stages wait for the first reading of a new cluster, whose verdicts may concern them.
 const FIRST_READING_MAX: Duration = Duration::from_secs(3);
+
+/// How many digests of trees are kept for a cluster before all are read again as they are needed.
+const TREES_MAX: usize = 500;
 
 /// The longest sleep, in case the wall clock jumps.
 const SLEEP_MAX: Duration = Duration::from_secs(30);
@@ -60,6 +64,8 @@ impl Promoter {
                     Some(known) => {
                         *member = Member {
                             stage: member.stage,
+                            // The cluster may read commits in another way now.
+                            trees: Arc::default(),
                             ..known.clone()
                         }
                     }
@@ -74,6 +80,29 @@ impl Promoter {
     /// Returns the facts.
     pub fn facts(&self) -> Facts {
         self.state.borrow().facts.clone()
+    }
+
+    /// Returns what the facts say of one cluster, without a copy of them.
+    pub(super) fn about<T>(&self, name: &str, ask: impl FnOnce(&Facts, &Member) -> T) -> Option<T> {
+        let facts = &self.state.borrow().facts;
+        Some(ask(facts, facts.member(name)?))
+    }
+
+    /// Takes the digests of trees for a cluster.
+    pub(super) fn note_trees(&self, name: &str, trees: BTreeMap<Revision, Option<String>>) {
+        self.state.send_modify(|state| {
+            for member in state
+                .facts
+                .members
+                .iter_mut()
+                .filter(|member| member.name == name)
+            {
+                if member.trees.len() > TREES_MAX {
+                    member.trees = Arc::default();
+                }
+                Arc::make_mut(&mut member.trees).extend(trees.clone());
+            }
+        });
     }
 
     /// Returns whether the facts are incomplete because a new cluster is still being read.

@@ -1,5 +1,6 @@
 //! Watches new deployments on the leader, beside its other work and on a session of its own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
@@ -131,9 +132,9 @@ impl Daemon {
             }
         };
         let is_open = |verdict: &Verdict| verdict.state == VerdictState::Watching || verdict.is_responding();
-        let has_work = ledger.as_ref().is_ok_and(|it| {
-            !is_stored || it.current_verdict().is_some_and(is_open) || it.due_follow_ups(steps).is_some()
-        });
+        let has_work = ledger
+            .as_ref()
+            .is_ok_and(|it| !is_stored || it.is_open() || it.due_follow_ups(steps).is_some());
         self.is_watch_due
             .send_replace(has_work && self.reconciler.role() == Some(Role::Leader));
 
@@ -152,8 +153,13 @@ impl Daemon {
         }
     }
 
+    /// Returns the ledger, as it was read last.
+    pub(super) fn ledger(&self) -> Option<Arc<Ledger>> {
+        Some(Arc::clone(&self.standing.as_ref()?.as_ref().ok()?.ledger))
+    }
+
     /// Returns the verdict on the newest deployment.
     pub(super) fn verdict(&self) -> Option<Verdict> {
-        self.standing.as_ref()?.as_ref().ok()?.ledger.latest().cloned()
+        self.ledger()?.latest().cloned()
     }
 }

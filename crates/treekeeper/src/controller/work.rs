@@ -208,10 +208,10 @@ impl Daemon {
             // Another client has deployed, or has named another commit.
             self.hear(Event::CompareBy(self.now()));
         }
-        let mut report = ReadingReport::of(cluster, contenders, self.drift())
+        let report = ReadingReport::of(cluster, contenders, self.drift())
             .with_follow_ups(steps)
-            .with_files(self.service.meaning().as_ref());
-        report.verdict = self.verdict();
+            .with_files(self.service.meaning().as_ref())
+            .with_ledger(self.ledger().filter(|_| self.health.is_some()));
         self.measures.read(&report);
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
         let target = self.known.newest.as_ref().map(|newest| &newest.commit);

@@ -1,9 +1,12 @@
 //! Adds the gates of health verdicts and stages to the request of a sync or a rollback.
 
+use treekeeper_core::code::Code;
 use treekeeper_core::gate::Withheld;
-use treekeeper_core::model::{Intent, Revision};
-use treekeeper_core::operation::{Mode, Receipt, Timestamp};
-use treekeeper_core::promotion::{Aim, Facts, Ledger, VerdictState};
+use treekeeper_core::model::remedy::Lift;
+use treekeeper_core::model::{Intent, Revision, printable};
+use treekeeper_core::operation::{Mode, Outcome, Receipt, Timestamp};
+use treekeeper_core::promotion::{Aim, Facts, Ledger, StageRecord, VerdictState};
+use treekeeper_core::report::ending::Ending;
 
 use super::request::SyncRequest;
 use crate::app::operate::ledger;
@@ -12,7 +15,8 @@ use crate::zk::Session;
 
 /// Adds the gates of a watched cluster's verdicts to a request.
 ///
-/// Before a deployment the ledger is also stored, so that it has the commit that is about to be replaced.
+/// Before a deployment the ledger is also stored, so that it has the commit that is about to be replaced, and the one that
+/// the stage has admitted.
 ///
 /// # Errors
 /// A ledger that cannot be read or written, except for a rollback, which nothing here may prevent.
@@ -20,17 +24,24 @@ pub async fn by_verdicts(
     session: &Session,
     request: &mut SyncRequest,
     mode: Mode,
-    is_in_stage: bool,
+    stage: Option<&StageRecord>,
 ) -> Result<(), Problem> {
+    let admitted = request.revision.as_deref().and_then(Revision::parse);
+    let admitted = admitted.filter(|_| request.admission.withheld.is_empty());
+    let admit = |ledger: &mut Ledger, _: &_| {
+        stage
+            .into_iter()
+            .for_each(|stage| ledger.admit(stage, admitted.as_ref()))
+    };
     let read = match mode {
-        Mode::Apply => ledger::update(session, |_, _| {}).await,
+        Mode::Apply => ledger::update(session, admit).await,
         Mode::DryRun | Mode::Plan => ledger::read(session).await,
     };
     let ledger = match read {
         Err(_) if request.intent == Intent::Rollback => Ledger::default(),
         read => read?.0,
     };
-    match (is_in_stage, request.intent) {
+    match (stage.is_some(), request.intent) {
         (false, _) => without_failed(request, &ledger),
         (true, Intent::Rollback) => only_back(request, &ledger),
         (true, Intent::Deploy | Intent::Repair) => {}
@@ -38,9 +49,70 @@ pub async fn by_verdicts(
     Ok(())
 }
 
+/// Keeps a configuration without stages from deploying to a cluster that has recorded one.
+///
+/// `section` is the cluster's name if a daemon serves it from a section; such a daemon takes it out of its stage.
+///
+/// # Errors
+/// A ledger that cannot be read or written, except for a rollback.
+pub async fn without_stage(
+    session: &Session,
+    request: &mut SyncRequest,
+    mode: Mode,
+    (stored, section): (Result<Option<Ledger>, Problem>, Option<&str>),
+) -> Result<(), Problem> {
+    let is_free = request.intent == Intent::Rollback || request.outside_stages;
+    let ledger = stored
+        .or_else(|problem| if is_free { Ok(None) } else { Err(problem) })?
+        .unwrap_or_default();
+    let Some(stage) = &ledger.stage else {
+        return Ok(());
+    };
+    if section == Some(&stage.cluster)
+        || (request.outside_stages && request.grants.adopt && mode == Mode::Apply)
+    {
+        ledger::update(session, |ledger, _| ledger.stage = None).await?;
+    } else if request.intent == Intent::Rollback {
+        only_back(request, &ledger);
+    } else if !request.outside_stages {
+        request.admission.unknown_stage = Some(printable(&stage.name).into_owned());
+    }
+    Ok(())
+}
+
+/// Records whether the files of a stage's commit have errors for this cluster, which fails the commit in the stage.
+///
+/// # Errors
+/// A ledger that cannot be read or written.
+pub async fn note_files(
+    session: &Session,
+    cluster: &str,
+    receipt: &Receipt,
+    was_rejected: bool,
+) -> Result<(), Problem> {
+    let ended = Ending::of(receipt);
+    // An obstacle is in the live tree, and can go away.
+    let error = ended
+        .reasons
+        .first()
+        .filter(|_| ended.needs_another_commit && !ended.codes.contains(&Code::OBSTACLE));
+    let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
+    if let Some(commit) = receipt
+        .revision
+        .as_ref()
+        .filter(|_| error.is_some() || is_cleared)
+    {
+        let note = |ledger: &mut Ledger, _: &_| {
+            ledger.note_files((cluster, commit), error.map(String::as_str), Timestamp::now())
+        };
+        ledger::update(session, note).await?;
+    }
+    Ok(())
+}
+
 /// Keeps a cluster outside of any stage from commits that failed in it, unless a person insists.
 fn without_failed(request: &mut SyncRequest, ledger: &Ledger) {
-    if request.grants.force || request.revision.is_some() {
+    if request.grants.force || request.is_named() {
         return;
     }
     let failed = ledger
@@ -51,11 +123,14 @@ fn without_failed(request: &mut SyncRequest, ledger: &Ledger) {
         commit: verdict.commit.clone(),
         why: format!(
             "it failed here before: {}",
-            treekeeper_core::model::printable(verdict.reason.as_deref().unwrap_or_default())
+            printable(verdict.reason.as_deref().unwrap_or_default())
         ),
-        has_failed: true,
-        stage: None,
+        lift: Lift::FailedCommit,
     }));
+    let trees = ledger
+        .failed_trees()
+        .filter_map(|(commit, tree)| Some((commit.clone(), tree?.to_owned())));
+    request.admission.failed_trees = trees.collect();
 }
 
 /// Watches a failed commit again that a forced sync has confirmed.
@@ -79,10 +154,9 @@ fn only_back(request: &mut SyncRequest, ledger: &Ledger) {
 pub fn aim_at(request: &mut SyncRequest, Aim { commit, wait }: Aim, stage: Option<&str>) {
     (request.revision, request.is_fetched) = (Some(commit.to_string()), true);
     let withheld = wait.map(|wait| Withheld {
+        lift: Lift::Promotion(stage.map(|stage| (stage.to_owned(), commit.clone()))),
         commit,
         why: wait.to_string(),
-        has_failed: false,
-        stage: stage.map(str::to_owned),
     });
     request.admission.withheld.extend(withheld);
 }

@@ -31,6 +31,8 @@ pub struct SyncRequest {
     pub no_backup: bool,
     /// Whether `revision` is a commit id that is read from the mirror if it is there.
     pub is_fetched: bool,
+    /// Deploys although the cluster belongs to a stage that the configuration lacks.
+    pub outside_stages: bool,
     pub admission: Admission,
     /// The commit that a daemon has chosen for an automatic sync.
     pub aim: Option<Aim>,
@@ -39,6 +41,11 @@ pub struct SyncRequest {
 }
 
 impl SyncRequest {
+    /// Returns whether a person has named its commit, and neither a stage nor a daemon has chosen it.
+    pub fn is_named(&self) -> bool {
+        self.revision.is_some() && !self.is_fetched
+    }
+
     /// Returns the request of a sync, or of a rollback, with these options.
     ///
     /// # Errors
@@ -77,6 +84,7 @@ impl SyncRequest {
                 .map(|path| live_path(path))
                 .collect::<Result<_, _>>()?,
             no_backup: overrides.no_backup,
+            outside_stages: overrides.outside_stages,
             ..SyncRequest::default()
         })
     }

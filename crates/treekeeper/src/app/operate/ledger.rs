@@ -83,6 +83,17 @@ impl Stored {
     }
 }
 
+/// Reads the ledger as it is stored; `None` if there is none, or it may not be read.
+///
+/// # Errors
+/// Data that is not a ledger; a lost session.
+pub async fn stored(session: &Session) -> Result<Option<Ledger>, Problem> {
+    match Stored::read(session).await {
+        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(None),
+        read => Ok(read?.0.map(|(ledger, _)| ledger)),
+    }
+}
+
 /// Reads a cluster and its ledger, and writes nothing.
 ///
 /// # Errors

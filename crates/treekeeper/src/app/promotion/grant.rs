@@ -110,7 +110,7 @@ impl GrantRequest {
             self.reason.as_deref(),
         );
         let (stage, all) = (&facts.stages[self.stage].name, clusters.len());
-        let ended = match (&approval, self.grant) {
+        let mut ended = match (&approval, self.grant) {
             (Err(refusal), _) => refusal.into(),
             (_, Grant::Approve) => {
                 Conclusion::done(format!("Approved {:.12} for stage {stage}.", self.commit))
@@ -119,6 +119,7 @@ impl GrantRequest {
                 Conclusion::done(format!("Promoted {:.12} to stage {stage}.", self.commit))
             }
         };
+        ended.lines.splice(..0, self.warning(facts).map(Line::Warning));
         let conclude = |ended: Conclusion| {
             entry.clone().concluded(
                 &Conclusion {
@@ -153,6 +154,13 @@ impl GrantRequest {
             "the other clusters need it too: repeat the command when they are reachable".to_owned(),
         ));
         conclude(Conclusion::new(Exit::Error, lines))
+    }
+
+    /// Returns the warning that a promoted commit has failed somewhere.
+    pub fn warning(&self, facts: &Facts) -> Option<String> {
+        facts
+            .failure_warning(&self.commit)
+            .filter(|_| self.grant == Grant::Promote)
     }
 
     fn described(&self, facts: &Facts) -> String {

@@ -1,13 +1,16 @@
 //! The health check of `[health]`: a program or a URL.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Method;
+use tokio::sync::Mutex;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{Revision, quoted};
 use treekeeper_core::promotion::{Stage, WatchRules};
 
+use super::trees::Written;
 use crate::app::config::Config;
 use crate::app::deploy::hooks::HookEnvironment;
 use crate::app::duration::duration;
@@ -30,6 +33,8 @@ pub struct HealthCheck {
     timeout: Duration,
     environment: HookEnvironment,
     secret_names: SecretNames,
+    /// The znodes of the commit that was checked last, since finding them evaluates two commits.
+    pub(super) written: Arc<Mutex<Option<Written>>>,
 }
 
 #[derive(Clone)]
@@ -79,11 +84,13 @@ impl HealthCheck {
                 soak: stage.map(|stage| stage.soak).unwrap_or_default(),
                 failures: keys.failures,
                 on_failure: keys.on_failure.unwrap_or_default(),
+                timeout: stage.map(|stage| stage.timeout),
             },
             probe,
             timeout: timeout.unwrap_or(every.max(DEFAULT_TIMEOUT_MIN)),
             environment,
             secret_names: config.secrets.clone(),
+            written: Arc::default(),
         })
     }
 

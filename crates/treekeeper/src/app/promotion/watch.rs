@@ -5,35 +5,23 @@
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::gate::Admission;
-use treekeeper_core::intervention::{self, Ending};
-use treekeeper_core::model::{Intent, Revision};
-use treekeeper_core::operation::{Failure, FollowUpEnd, Mode, Outcome, Receipt, Timestamp};
-use treekeeper_core::promotion::{
-    Due, HostsState, Ledger, OnFailure, RefusalResponse, Verdict, VerdictState,
-};
-use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::{Command, ending};
+use treekeeper_core::operation::{Failure, FollowUpEnd, Outcome, Receipt, Timestamp};
+use treekeeper_core::promotion::{Due, HostsState, Ledger, RefusalResponse, Verdict, VerdictState};
+use treekeeper_core::report::drift::{Compared, Drift};
 
 use super::health_check::HealthCheck;
+use super::response::ROLLBACKS_MAX;
+use super::trees::TreeReader;
 use crate::app::deploy::follow_up::Steps;
-use crate::app::deploy::request::SyncRequest;
+use crate::app::deploy::sync;
 use crate::app::deploy::syncer::Syncer;
-use crate::app::deploy::{run, sync};
-use crate::app::operate::{audit, intervene, ledger, pause};
+use crate::app::operate::ledger;
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;
 use crate::engine::{self, Link};
 use crate::zk::{self, Session};
 
-/// Attempts at a rollback that fails for a reason other than a gate; then the cluster is stopped.
-const ROLLBACKS_MAX: u32 = 3;
-
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
-
-/// A sync that is running gets this long to finish.
-const LOCK_WAIT: Duration = Duration::from_secs(30);
 
 /// The watch over one cluster.
 pub struct Watch<'a> {
@@ -47,6 +35,8 @@ pub struct Watched {
     pub ledger: Ledger,
     pub hosts: HostsState,
     pub is_stopped: bool,
+    /// What the live tree is compared with, unless a sync is incomplete.
+    pub deployed: Option<Compared>,
     /// The time until the next step; `None` if only a change in the cluster calls for one.
     pub next: Option<Duration>,
     /// The rollback that this step has applied.
@@ -142,13 +132,12 @@ impl Watch<'_> {
         seen: Watched,
         cancel: &CancellationToken,
     ) -> Result<Watched, Problem> {
-        let session = &link.session().clone();
         let due = seen.ledger.due(&seen.hosts, &self.check.rules, Timestamp::now());
         let Some(verdict) = seen.ledger.current_verdict() else {
             return Ok(seen);
         };
         match due {
-            Due::CheckIn(Duration::ZERO) => unless(cancel, self.run_check(session, verdict)).await,
+            Due::CheckIn(Duration::ZERO) => Box::pin(self.run_check(link, &seen, verdict, cancel)).await,
             Due::Response(begun) => {
                 let (passed, loaded) = (seen.ledger.last_good(), seen.ledger.last_loaded());
                 let target = match verdict.refusal() {
@@ -162,13 +151,21 @@ impl Watch<'_> {
         }
     }
 
-    async fn run_check(&self, session: &Session, verdict: &Verdict) -> Result<Watched, Problem> {
+    async fn run_check(
+        &self,
+        link: &mut Link,
+        seen: &Watched,
+        verdict: &Verdict,
+        cancel: &CancellationToken,
+    ) -> Result<Watched, Problem> {
         let began = Instant::now();
-        let result = self.check.run(&verdict.commit).await;
+        let result = unless(cancel, async { Ok(self.check.run(&verdict.commit).await) }).await?;
+        let differing = self.differing(link, seen, verdict, cancel).await;
         let note = |ledger: &mut Ledger, hosts: &HostsState| {
             // Otherwise another commit was deployed meanwhile, or another process has run this check.
-            if ledger.current_verdict() == Some(verdict) {
+            if ledger.current_verdict() == Some(verdict) && ledger.rechecked() == seen.ledger.rechecked() {
                 let result = result.as_ref().copied().map_err(String::as_str);
+                ledger.note_differences(differing.as_deref().map_err(Problem::message));
                 ledger.note_check(
                     (result, began.elapsed()),
                     hosts,
@@ -177,10 +174,53 @@ impl Watch<'_> {
                 );
             }
         };
-        self.record(session, note).await
+        unless(cancel, self.record(link.session(), note)).await
     }
 
-    async fn record(
+    /// Returns the znodes that were written since the last pass and no longer hold the commit's values.
+    async fn differing(
+        &self,
+        link: &mut Link,
+        seen: &Watched,
+        verdict: &Verdict,
+        cancel: &CancellationToken,
+    ) -> Result<Vec<String>, Problem> {
+        let proves_nothing = self.check.rules.required().is_zero() && !self.syncer.is_in_stage;
+        if proves_nothing || !verdict.is_new_deployment() || seen.hosts != HostsState::Converged {
+            return Ok(Vec::new());
+        }
+        let mut known = self.check.written.lock().await;
+        let written = match known.take().filter(|it| it.commit == verdict.commit) {
+            Some(written) => written,
+            None => {
+                let reader = TreeReader::new(self.repository, &self.syncer.policy.rules);
+                unless(
+                    cancel,
+                    reader.written(verdict.commit.clone(), seen.ledger.last_good().cloned()),
+                )
+                .await?
+            }
+        };
+        let written = known.insert(written);
+        let Some(subtree) = written.subtree() else {
+            return Ok(Vec::new());
+        };
+        let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
+        let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
+        let job = sync::drift(
+            self.syncer,
+            self.repository,
+            deployed,
+            Some(subtree).filter(|it| !it.is_root()),
+        );
+        let receipt = Box::pin(engine::drive(job, link, &engine::updates().0, cancel)).await;
+        match (Drift::measured(&receipt), &receipt.plan) {
+            (Drift::Unknown(why), _) => Err(Problem::error(why.to_string())),
+            (_, plan) => Ok(plan.iter().flat_map(|plan| written.differing(plan)).collect()),
+        }
+    }
+
+    pub(super) async fn record(
         &self,
         session: &Session,
         change: impl Fn(&mut Ledger, &HostsState),
@@ -204,141 +244,15 @@ impl Watch<'_> {
             ledger,
             hosts,
             is_stopped,
+            deployed: Compared::of(&cluster).ok(),
             next,
             rollback: None,
             retried: None,
         })
     }
-
-    async fn respond(
-        &self,
-        link: &mut Link,
-        (failed, last_good): (&Verdict, Option<&Revision>),
-        begun: u32,
-        cancel: &CancellationToken,
-    ) -> Result<Watched, Problem> {
-        let session = &link.session().clone();
-        let is_default = failed.refusal() == Some(RefusalResponse::Default);
-        let on_failure = if is_default {
-            OnFailure::Rollback
-        } else {
-            self.check.rules.on_failure
-        };
-        let target = match (on_failure, last_good) {
-            (OnFailure::Rollback, _) if begun >= ROLLBACKS_MAX => Err(Some("every attempt was interrupted")),
-            (OnFailure::Rollback, None) if is_default => Err(Some("no earlier commit is known to work")),
-            (OnFailure::Rollback, None) => Err(Some("no earlier commit has passed")),
-            (OnFailure::Rollback, Some(target)) => Ok(target),
-            (OnFailure::Stop | OnFailure::Report, _) => Err(None),
-        };
-        let target = match target {
-            Ok(target) => target,
-            Err(why) => return self.stop(link, failed, why, cancel).await,
-        };
-        self.record(session, |ledger, _| ledger.begin_response()).await?;
-        let receipt = self.roll_back(session, failed, target, cancel).await?;
-        let ended = Conclusion::of_receipt(&receipt, Command::Sync, "Rolled back");
-        self.audit(
-            session,
-            failed,
-            ("rollback", &format!("automatic rollback to {target:.12}")),
-            &ended,
-        )
-        .await;
-        let seen = unless(cancel, self.record(session, |_, _| {})).await?;
-        let is_final =
-            matches!(receipt.outcome, Outcome::Refused(_)) || ending::needs_another_commit(&receipt.outcome);
-        match seen.ledger.current_verdict() {
-            _ if receipt.outcome.is_success() => Ok(Watched {
-                rollback: Some(Box::new(receipt)),
-                ..seen
-            }),
-            Some(now)
-                if now.commit == failed.commit
-                    && now.is_responding()
-                    && (is_final || begun + 1 >= ROLLBACKS_MAX) =>
-            {
-                self.stop(link, failed, Some(&ended.result), cancel).await
-            }
-            _ => Ok(seen),
-        }
-    }
-
-    async fn roll_back(
-        &self,
-        session: &Session,
-        failed: &Verdict,
-        target: &Revision,
-        cancel: &CancellationToken,
-    ) -> Result<Receipt, Problem> {
-        let mut syncer = self.syncer.clone();
-        syncer.forgives = false;
-        syncer.policy.lock_wait = syncer.policy.lock_wait.max(LOCK_WAIT);
-        let request = SyncRequest {
-            intent: Intent::Rollback,
-            revision: Some(target.to_string()),
-            is_fetched: true,
-            held: pause::held(session).await?,
-            admission: Admission {
-                undoes: Some(failed.commit.clone()),
-                ..Admission::default()
-            },
-            ..SyncRequest::default()
-        };
-        let job = sync::sync(&syncer, self.repository, &request, Mode::Apply);
-        let (updates, _) = engine::updates();
-        Ok(Box::pin(run::run(&syncer, job, (&updates, cancel))).await)
-    }
-
-    async fn stop(
-        &self,
-        link: &mut Link,
-        failed: &Verdict,
-        no_rollback: Option<&str>,
-        cancel: &CancellationToken,
-    ) -> Result<Watched, Problem> {
-        let session = &link.session().clone();
-        // The reason of an earlier stop stays, and a rollback that nobody configured never ends in a stop.
-        if failed.refusal() != Some(RefusalResponse::Default)
-            && !self.record(session, |_, _| {}).await?.is_stopped
-        {
-            let why = no_rollback
-                .map(|why| format!("; it was not rolled back: {why}"))
-                .unwrap_or_default();
-            let command = intervention::Command::Stop {
-                reason: Some(failed.sentence() + &why),
-            };
-            let ending = intervene::intervene(link, command, &self.syncer.actor, cancel).await;
-            let ended = Conclusion::of_intervention(&ending, &[]);
-            if !matches!(ending, Ending::Stopped { .. }) {
-                return Err(Problem::error(format!(
-                    "cannot stop the cluster: {}",
-                    ended.result
-                )));
-            }
-            self.audit(session, failed, ("stop", "automatic stop"), &ended)
-                .await;
-        }
-        self.record(session, |ledger, _| ledger.end_response(no_rollback))
-            .await
-    }
-
-    async fn audit(&self, session: &Session, failed: &Verdict, action: (&str, &str), ended: &Conclusion) {
-        let now = Timestamp::now();
-        let entry = AuditEntry::new(
-            &audit::new_id(),
-            now,
-            &self.syncer.actor,
-            action,
-            Some(&failed.sentence()),
-        );
-        if let Err(problem) = audit::record(session, &entry.concluded(ended, now)).await {
-            tracing::warn!(target: crate::progress::NOTE, "cannot record the {} in the audit log: {problem}", action.1);
-        }
-    }
 }
 
-async fn unless<T>(
+pub(super) async fn unless<T>(
     cancel: &CancellationToken,
     work: impl Future<Output = Result<T, Problem>>,
 ) -> Result<T, Problem> {

@@ -27,7 +27,7 @@ use super::{CHANGES_SHOWN_MAX, ClusterService, Detail, Performed, Run};
 use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::{follow_up, restore};
 use crate::app::operate::lock::{CandidateName, break_candidate};
-use crate::app::operate::{audit, hosts, intervene, pause, status};
+use crate::app::operate::{audit, hosts, intervene, ledger, pause, status};
 use crate::app::problem::{Kind, Problem};
 use crate::engine::{self, CANCEL_GRACE, Link, Updates};
 use crate::zk::Session;
@@ -361,7 +361,21 @@ impl ClusterService {
             )
             .await?;
         }
-        let ending = intervene::intervene(run.link, command, &self.actor, run.cancel).await;
+        let mut ending = intervene::intervene(run.link, command, &self.actor, run.cancel).await;
+        if let Ending::Resumed {
+            version,
+            failed: failed @ None,
+            ..
+        } = &mut ending
+        {
+            let stored = run
+                .cancel
+                .run_until_cancelled(ledger::stored(run.link.session()))
+                .await;
+            *failed = stored
+                .and_then(|it| it.ok()??.failed_deploy())
+                .filter(|it| version.is(&it.commit));
+        }
         let after = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.link).await),

@@ -3,19 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::{Intent, OnDrift, Revision};
 use treekeeper_core::operation::{Failure, Mode, Outcome, Receipt};
 use treekeeper_core::plan::saved::SavedPlan;
-use treekeeper_core::promotion::Aim;
+use treekeeper_core::promotion::{self, Aim, Facts, Member, Standing};
 use treekeeper_core::report::conclusion::Conclusion;
 
-use super::{ClusterService, Run};
+use super::{ClusterService, Run, StageGates};
 use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::rollback::{Target, deployed_before};
 use crate::app::deploy::syncer::Syncer;
 use crate::app::deploy::{admission, plan_file, run, sync};
-use crate::app::operate::pause;
+use crate::app::operate::{ledger, pause};
 use crate::app::problem::Problem;
 use crate::app::promotion::wait::{GRACE, Wait};
 use crate::app::promotion::watch::Watch;
@@ -35,6 +36,10 @@ impl ClusterService {
         run: &mut Run<'_>,
     ) -> Result<Receipt, Problem> {
         let repository = self.repository()?;
+        let was_rejected = request
+            .aim
+            .as_ref()
+            .map(|aim| matches!(aim.wait, Some(promotion::Wait::Rejected(_))));
         self.admit(&mut request, mode, run).await?;
         let is_forced = request.grants.force && request.intent != Intent::Rollback;
         let forgives = is_forced && self.stage.is_none() && self.health()?.is_some();
@@ -43,11 +48,62 @@ impl ClusterService {
             ..self.syncer()?.clone()
         };
         let job = sync::sync(&syncer, repository, &request, mode);
-        let mut receipt = self.operate(&syncer, job, run).await;
-        if request.intent != Intent::Rollback {
-            self.conclude((&syncer, repository), &mut receipt, run).await?;
+        if request.intent == Intent::Rollback {
+            let (session, cancel) = (run.link.session().clone(), run.cancel);
+            let (mut receipt, known) =
+                tokio::join!(self.operate(&syncer, job, run), self.verdicts(&session, cancel));
+            receipt.warnings.extend(
+                receipt
+                    .revision
+                    .as_ref()
+                    .and_then(|commit| known.failure_warning(commit)),
+            );
+            return Ok(receipt);
         }
+        let mut receipt = self.operate(&syncer, job, run).await;
+        // A daemon's own look is about the stage's commit even if it only plans.
+        let is_of_stage =
+            was_rejected.is_some() || (mode == Mode::Apply && request.admission.withheld.is_empty());
+        if let Some(gates) = self.stage.as_ref().filter(|_| is_of_stage) {
+            let noted = admission::note_files(
+                run.link.session(),
+                &gates.cluster,
+                &receipt,
+                was_rejected == Some(true),
+            );
+            receipt.warnings.extend(
+                noted
+                    .await
+                    .err()
+                    .map(|why| format!("cannot record the commit's failure: {why}")),
+            );
+        }
+        self.conclude((&syncer, repository), &mut receipt, run).await?;
         Ok(receipt)
+    }
+
+    /// Returns the verdicts of all clusters that can be read, or outside of a stage those of this one.
+    async fn verdicts(&self, session: &Session, cancel: &CancellationToken) -> Facts {
+        let members = match &self.stage {
+            Some(gates) => gates.fleet.members(cancel).await,
+            None => {
+                let stored = cancel.run_until_cancelled(ledger::stored(session)).await;
+                let ledger = Arc::new(stored.and_then(Result::ok).flatten().unwrap_or_default());
+                let standing = Standing {
+                    ledger,
+                    ..Standing::default()
+                };
+                vec![Member {
+                    name: "this cluster".to_owned(),
+                    standing,
+                    ..Member::default()
+                }]
+            }
+        };
+        Facts {
+            members,
+            ..Facts::default()
+        }
     }
 
     /// Runs a job, and then the steps that are owed.
@@ -164,6 +220,7 @@ impl ClusterService {
 
     async fn admit(&self, request: &mut SyncRequest, mode: Mode, run: &mut Run<'_>) -> Result<(), Problem> {
         let cancel = run.cancel;
+        self.admit_by_stage(request, mode, cancel).await?;
         let stored = async {
             let admitted = self.admit_by_cluster(request, mode, run.link.session()).await;
             if admitted.is_ok() || run.link.is_usable() || self.is_daemon {
@@ -177,7 +234,6 @@ impl ClusterService {
             .run_until_cancelled(stored)
             .await
             .ok_or_else(Failure::interrupted_before_writing)??;
-        self.admit_by_stage(request, mode, cancel).await?;
         if let Some(reviewed) = request.reviewed.take() {
             let actual = self.resolve(request.revision.as_deref(), cancel).await?;
             let which = request
@@ -196,12 +252,21 @@ impl ClusterService {
         mode: Mode,
         session: &Session,
     ) -> Result<(), Problem> {
+        // The plan of a pull request is not about the gates of a stage.
+        let is_pull_request = mode == Mode::Plan && request.intent != Intent::Rollback && request.is_named();
+        let may_lack_stage = self.stage.is_none() && !is_pull_request;
+        let stored = OptionFuture::from(may_lack_stage.then(|| ledger::stored(session)));
+        let (held, stored) = tokio::join!(pause::held(session), stored);
         // An operator's repair reverts all drift, as a requested heal does.
-        if request.intent != Intent::Repair {
-            request.held = pause::held(session).await?;
+        request.held = Some(held?)
+            .filter(|_| request.intent != Intent::Repair)
+            .unwrap_or_default();
+        if let Some(stored) = stored {
+            admission::without_stage(session, request, mode, (stored, self.section.as_deref())).await?;
         }
         if self.health()?.is_some() {
-            admission::by_verdicts(session, request, mode, self.syncer()?.is_in_stage).await?;
+            let stage = self.stage.as_ref().map(StageGates::record);
+            admission::by_verdicts(session, request, mode, stage.as_ref()).await?;
         }
         Ok(())
     }

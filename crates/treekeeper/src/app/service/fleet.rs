@@ -10,7 +10,7 @@ use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Failure, Timestamp};
-use treekeeper_core::promotion::{Facts, Ledger, Member, Standing, Trouble};
+use treekeeper_core::promotion::{Branch, Facts, Ledger, Member, Standing, Trouble};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::status::ClusterStatus;
@@ -22,6 +22,7 @@ use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
 use crate::app::operate::{ledger, pause};
 use crate::app::problem::Problem;
+use crate::app::promotion::trees::TreeReader;
 use crate::app::repository::Repository;
 use crate::app::session::{SESSIONS_MAX, impatient};
 use crate::app::settings::Settings;
@@ -52,6 +53,11 @@ impl FleetFacts for Survey {
             survey(&fleet, last, tip, cancel).await
         })
     }
+
+    fn members<'a>(&'a self, cancel: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
+        let read = async move { members(&FleetSettings::read(&self.overrides)?, None, cancel).await };
+        Box::pin(async move { read.await.unwrap_or_default() })
+    }
 }
 
 impl FleetFacts for Facts {
@@ -61,6 +67,10 @@ impl FleetFacts for Facts {
         _: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>> {
         Box::pin(std::future::ready(Ok(self.clone())))
+    }
+
+    fn members<'a>(&'a self, _: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
+        Box::pin(std::future::ready(self.members.clone()))
     }
 }
 
@@ -126,11 +136,34 @@ pub async fn survey(
         }
     };
     let (branch, members) = tokio::join!(branch, members(fleet, last, cancel));
-    Ok(Facts {
+    with_trees(fleet, branch.map(Arc::new)?, members?).await
+}
+
+/// Returns the facts, with the digests of the trees that the stages compare.
+async fn with_trees(
+    fleet: &FleetSettings,
+    branch: Arc<Branch>,
+    members: Vec<Member>,
+) -> Result<Facts, Problem> {
+    let mut facts = Facts {
         stages: Arc::clone(&fleet.stages),
-        branch: Arc::new(branch?),
-        members: members?,
-    })
+        branch,
+        members,
+    };
+    for (place, (settings, repository)) in fleet.clusters.iter().zip(fleet.repositories()?).enumerate() {
+        // Digests can show that further ones are needed.
+        loop {
+            let missing = facts.missing_trees(&facts.members[place]);
+            let found = TreeReader::new(&repository, &settings.rules())
+                .digests(missing)
+                .await;
+            if found.is_empty() {
+                break;
+            }
+            Arc::make_mut(&mut facts.members[place].trees).extend(found);
+        }
+    }
+    Ok(facts)
 }
 
 /// Returns the view of all clusters; it is also complete without git.
@@ -151,11 +184,7 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     };
     let (branches, members) = tokio::join!(fetching, members(fleet, None, cancel));
     let branch_of = |repository: &Repository| branches[&repository.origin()].clone().unwrap_or_default();
-    let facts = Arc::new(Facts {
-        stages: Arc::clone(&fleet.stages),
-        members: members?,
-        branch: branch_of(&repositories[0]),
-    });
+    let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
         let service = match &member.unreachable {
             Some(why) => Err(Problem::error(why)),

@@ -20,7 +20,7 @@ use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::promotion::Facts;
+use treekeeper_core::promotion::{Facts, Member, StageRecord};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 
 use super::actor::actor;
@@ -49,6 +49,8 @@ pub struct ClusterService {
     has_repository: bool,
     health: Result<Option<HealthCheck>, Problem>,
     stage: Option<StageGates>,
+    /// The name of the cluster's section, if a daemon serves it from one.
+    section: Option<String>,
     /// The tip of the branch, if the caller has fetched it.
     newest: Option<Revision>,
     /// Whether a daemon runs it, whose watcher responds to failures and retries owed steps.
@@ -65,6 +67,16 @@ pub struct StageGates {
     pub fleet: Arc<dyn FleetFacts>,
 }
 
+impl StageGates {
+    /// Returns what the cluster records of its stage.
+    pub fn record(&self) -> StageRecord {
+        StageRecord {
+            name: self.stage.clone(),
+            cluster: self.cluster.clone(),
+        }
+    }
+}
+
 /// The source of the facts by which stages decide.
 pub trait FleetFacts: Send + Sync {
     /// Returns the facts; without a known tip of the branch, after a fetch.
@@ -73,6 +85,9 @@ pub trait FleetFacts: Send + Sync {
         tip: Option<&'a Revision>,
         cancel: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>>;
+
+    /// Returns the clusters of all stages, without asking git.
+    fn members<'a>(&'a self, cancel: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>>;
 }
 
 /// The session that a request runs on, the reader of its progress, and its cancellation.
@@ -96,6 +111,7 @@ impl ClusterService {
             health: settings.health(),
             lock: settings.lock(),
             stage: None,
+            section: None,
             newest: None,
             is_daemon: false,
             changes_max: CHANGES_SHOWN_MAX,
@@ -109,7 +125,7 @@ impl ClusterService {
         syncer: Syncer,
         repository: Repository,
         health: Option<HealthCheck>,
-        stage: Option<StageGates>,
+        (stage, section): (Option<StageGates>, Option<String>),
     ) -> ClusterService {
         ClusterService {
             connection: syncer.connection.clone(),
@@ -120,6 +136,7 @@ impl ClusterService {
             has_repository: true,
             health: Ok(health),
             stage,
+            section,
             newest: None,
             is_daemon: true,
             changes_max: CHANGES_SHOWN_MAX,

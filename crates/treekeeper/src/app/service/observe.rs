@@ -98,7 +98,7 @@ impl ClusterService {
             .with_files(self.meaning().as_ref());
         if let Some(stored) = stored {
             match async { stored?.followed(session, &cluster).await }.await {
-                Ok(ledger) => reading.verdict = ledger.latest().cloned(),
+                Ok(ledger) => reading = reading.with_ledger(Some(ledger.into())),
                 Err(problem) => known.watch_failure = Some(problem.message().to_owned()),
             }
         }

@@ -70,6 +70,9 @@ pub struct SyncArgs {
     /// First give up the owed reloads and required commands, and clear failed ones from the status
     #[arg(long, conflicts_with = "dry_run")]
     drop_reload: bool,
+    /// Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt, take it out of the stage
+    #[arg(long)]
+    outside_stages: bool,
     /// Show secrets in the plan of a dry run (on a terminal only)
     #[arg(long, hide = true)]
     show_secrets: bool,
@@ -130,6 +133,7 @@ fn overrides(options: &SyncArgs) -> Overrides {
         on_drift: options.on_drift.asked,
         overwrite: options.overwrite.clone(),
         drop_reload: options.drop_reload,
+        outside_stages: options.outside_stages,
         lock_wait_ms: options.lock_wait.milliseconds(),
     }
 }

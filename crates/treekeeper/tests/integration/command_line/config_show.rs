@@ -391,3 +391,38 @@ fn credentials_in_the_address_of_a_recipient_are_not_shown() {
         "{shown}"
     );
 }
+
+#[test]
+fn a_check_refuses_names_and_directories_that_cannot_be_used() {
+    let treekeeper = Treekeeper::offline();
+    let file = treekeeper.file("file", "");
+    for (keys, cause) in [
+        ("git.branch = 'a..b'".to_owned(), "is not a branch"),
+        ("git.path = '../x'".to_owned(), "is not a relative path"),
+        (
+            format!("git.mirror = {:?}", file.join("below")),
+            "is not a directory",
+        ),
+        (
+            "[[agent.file]]\npath = 'relative'\nfrom = '/a'".to_owned(),
+            "is not an absolute",
+        ),
+    ] {
+        treekeeper.configure(&format!("git.url = '/repository'\n{keys}\n"));
+        let said = treekeeper.run(&["config", "check"]).expect(1).stderr;
+        assert!(said.contains(cause), "{keys}: {said}");
+    }
+}
+
+#[test]
+fn one_cluster_of_several_stages_is_shown_as_a_valid_configuration_without_passwords() {
+    let treekeeper = Treekeeper::offline();
+    treekeeper.configure(
+        "git.url = '/repository'\n[[notify]]\ncommand = ['true', '--password=canary5']\n[[stage]]\nname = 'a'\n[[stage]]\nname = 'b'\n\
+         [clusters.a]\nstage = 'a'\nzookeeper = 'a:1'\n[clusters.b]\nstage = 'b'\nzookeeper = 'b:1'\n",
+    );
+    let shown = treekeeper.stdout(&["config", "show", "--cluster", "b"]);
+    assert!(!shown.contains("canary5"), "{shown}");
+    treekeeper.configure(&shown);
+    treekeeper.run(&["config", "check"]).expect(0);
+}

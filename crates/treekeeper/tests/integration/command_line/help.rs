@@ -159,6 +159,10 @@ fn the_help_of_sync() {
               First give up the owed reloads and required commands, and clear failed ones from the
               status
 
+          --outside-stages
+              Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt,
+              take it out of the stage
+
           --wait
               Wait until the hosts have converged and the health period is over; exit with 9 if the
               deployment fails, 4 if the hosts do not converge in time, and 5 if the cluster is stopped

@@ -42,6 +42,7 @@ mod explain;
 mod explain_list;
 mod exported_files;
 mod exports;
+mod failing_closed;
 mod fetches;
 mod file_values;
 mod fleet;

@@ -1,0 +1,256 @@
+//! A bad commit goes no further when a person steps in, or when two things happen together.
+
+use std::fs;
+
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::fleet::Fleet;
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+const ONE_BY_ONE: &str = "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\nmax_parallel = 1\n";
+const DEV: &str = "[[stage]]\nname = 'dev'\n";
+
+/// A fleet with a daemon, whose check reads the live tree.
+struct Scene {
+    fleet: Fleet,
+    daemon: Foreground,
+    address: String,
+}
+
+impl Scene {
+    /// Deploys a first commit. The check fails while the file `down` exists, or `/app` holds `bad-STAGE`.
+    fn new(clusters: &[&str], health: &str, stages: &str) -> Scene {
+        let fleet = Fleet::new(clusters);
+        let (home, program) = (
+            fleet.treekeeper.home().display(),
+            env!("CARGO_BIN_EXE_treekeeper"),
+        );
+        let check = format!(
+            "! test -e {home}/down && ! {program} --config /dev/null -z $TREEKEEPER_ZOOKEEPER get /app | grep -q bad-${{TREEKEEPER_CLUSTER%-*}}"
+        );
+        fleet.configure(&format!(
+            "[[notify]]\ncommand = ['sh', '-c', '(tr -d \"\\n\"; echo) >> {home}/events']\n\
+             [health]\nrun = ['sh', '-c', {check:?}]\nevery = '200ms'\ntimeout = '30s'\n{health}\n{stages}"
+        ));
+        let (daemon, address) = fleet.serve(&["--poll", "1s"]);
+        let scene = Scene {
+            fleet,
+            daemon,
+            address,
+        };
+        let first = scene.push("first");
+        clusters
+            .iter()
+            .for_each(|it| scene.fleet.wait_for(it, &first, "passed"));
+        scene
+    }
+
+    fn push(&self, value: &str) -> String {
+        self.fleet
+            .repository
+            .commit(&[("app.zk", &format!("/app\n  v = '{value}'\n"))])
+    }
+
+    fn value(&self, cluster: &str) -> String {
+        self.fleet.json(cluster, "/app")["v"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned()
+    }
+
+    /// Waits until a command prints a text, with the daemon and without it.
+    fn wait_until_shown(&self, command: &str, text: &str) {
+        for command in [
+            format!("{command} --server http://{}", self.address),
+            command.to_owned(),
+        ] {
+            wait(&format!("{command} to show {text}"), || {
+                self.fleet.run(&command).stdout.contains(text)
+            });
+        }
+    }
+
+    fn wait_for_event(&self, event: &str, text: &str) {
+        wait(&format!("{event} with {text}"), || {
+            let events = fs::read_to_string(self.fleet.treekeeper.home().join("events")).unwrap_or_default();
+            events
+                .lines()
+                .any(|line| line.contains(event) && line.contains(text))
+        });
+    }
+}
+
+#[test]
+fn a_failure_survives_a_restart_without_its_cluster() {
+    let mut scene = Scene::new(
+        &["dev-1", "prod-1", "prod-2"],
+        "period = '0s'\non_failure = 'rollback'",
+        ONE_BY_ONE,
+    );
+    let bad = scene.push("bad-prod");
+    wait("the copy", || {
+        scene.fleet.json("prod-2", "/treekeeper/promotion")["rejections"][0]["commit"] == bad
+    });
+    drop(scene.daemon);
+    scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
+    scene
+        .fleet
+        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
+    let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
+    assert!(refused.contains("it failed in prod-1"), "{refused}");
+}
+
+#[test]
+fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
+    let scene = Scene::new(
+        &["dev-1", "prod-1", "prod-2"],
+        "period = '0s'\non_failure = 'stop'",
+        ONE_BY_ONE,
+    );
+    let first = scene.fleet.version("prod-1").as_str().expect("a commit")[..12].to_owned();
+    let bad = scene.push("bad-prod");
+    scene.wait_until_shown(
+        "status --cluster prod-1",
+        &format!("`treekeeper rollback {first} --force"),
+    );
+    scene.fleet.repository.commit(&[("README", "typo")]);
+    scene.wait_until_shown(
+        "status --fetch --cluster prod-2",
+        &format!("has the same tree as {bad:.12}, which failed in prod-1"),
+    );
+    assert_eq!(scene.value("prod-2"), "first");
+    let warning = scene.fleet.run("resume --cluster prod-1").expect(0).stderr;
+    assert!(
+        warning.contains(&format!("this redeploys {bad:.12}, which failed")),
+        "{warning}"
+    );
+    for command in [
+        format!("promote prod {bad} --reason test -d"),
+        format!("rollback {bad} --cluster dev-1 -d"),
+    ] {
+        let warning = scene.fleet.run(&command).stderr;
+        assert!(
+            warning.contains(&format!("{bad:.12} has failed in prod-1")),
+            "{command}: {warning}"
+        );
+    }
+    scene.fleet.wait_for("prod-2", &scene.push("fix"), "passed");
+}
+
+#[test]
+fn a_commit_that_was_fixed_by_hand_does_not_pass_until_the_fix_is_committed() {
+    let stages = "[[stage]]\nname = 'dev'\ntimeout = '3s'\n[[stage]]\nname = 'prod'\n";
+    let scene = Scene::new(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", stages);
+    let bad = scene.push("bad-dev");
+    wait("the deployment", || scene.value("dev-1") == "bad-dev");
+    scene.fleet.clusters["dev-1"].1.set("/app", br#"{"v":"by hand"}"#);
+    scene.wait_until_shown("status --cluster dev-1", "another client has changed /app");
+    scene.wait_for_event("verdict-overdue", &bad);
+    assert_eq!(scene.value("prod-1"), "first");
+    scene.fleet.wait_for("prod-1", &scene.push("by hand"), "passed");
+}
+
+#[test]
+fn a_rollback_removes_new_roots_names_the_others_and_is_checked() {
+    let scene = Scene::new(
+        &["dev-1"],
+        "period = '2s'\nfailures = 2\non_failure = 'rollback'",
+        DEV,
+    );
+    let session = &scene.fleet.clusters["dev-1"].1;
+    session.create("/older", b"{}");
+    let down = scene.fleet.treekeeper.file("down", "");
+    scene
+        .fleet
+        .repository
+        .commit(&[("more.zk", "/new\n  /child\n/older\n")]);
+    scene.wait_until_shown(
+        "status --cluster dev-1",
+        ", which left /older: the health check exited with 1; the cluster is still unhealthy",
+    );
+    assert!(session.try_get("/new").is_none() && session.try_get("/older").is_some());
+    scene.fleet.run("monitor --cluster dev-1").expect(2);
+    scene.wait_for_event("deployment-failed", "still unhealthy after the rollback");
+    fs::remove_file(down).expect("it is there");
+    wait("the recovery", || {
+        !scene
+            .fleet
+            .run("status --cluster dev-1")
+            .stdout
+            .contains("unhealthy")
+    });
+}
+
+#[test]
+fn every_failure_is_notified_although_the_next_commit_waits() {
+    let scene = Scene::new(
+        &["dev-1"],
+        "period = '0s'\nfailures = 10\non_failure = 'rollback'",
+        DEV,
+    );
+    for round in 0..3 {
+        let bad = scene.push(&format!("bad-dev{round}"));
+        wait("the deployment", || !scene.fleet.verdict("dev-1", &bad).is_null());
+        scene
+            .fleet
+            .wait_for("dev-1", &scene.push(&format!("good{round}")), "passed");
+        scene.wait_for_event("deployment-failed", &bad);
+    }
+}
+
+#[test]
+fn a_revert_and_the_fix_of_an_invalid_commit_do_not_wait_for_the_soak() {
+    let scene = Scene::new(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
+    let bad = scene.push("bad-dev");
+    wait("the deployment", || scene.value("dev-1") == "bad-dev");
+    scene.fleet.wait_for("prod-1", &scene.push("first"), "passed");
+    assert!(scene.fleet.verdict("prod-1", &bad).is_null());
+    let invalid = scene.fleet.repository.commit(&[("app.zk", "/app\n  v = = 1\n")]);
+    scene.wait_for_event("deployment-failed", &invalid);
+    scene.wait_until_shown("status --cluster dev-1", "\nstate     blocked");
+    scene.fleet.wait_for("prod-1", &scene.push("fix"), "passed");
+}
+
+#[test]
+fn a_sync_without_the_stages_needs_a_flag_and_is_marked() {
+    let scene = Scene::new(
+        &["dev-1", "prod-1"],
+        "period = '0s'\non_failure = 'rollback'",
+        ONE_BY_ONE,
+    );
+    scene.fleet.wait_for("dev-1", &scene.push("bad-dev"), "failed");
+    let cron = Treekeeper::new(&scene.fleet.clusters["prod-1"].0, scene.fleet.repository.path());
+    let refused = cron.run(&["sync", "--force"]).expect(3).stderr;
+    assert!(
+        refused.contains("belongs to stage prod") && refused.contains("--outside-stages"),
+        "{refused}"
+    );
+    cron.run(&["rollback", "main"]).expect(3);
+    assert_eq!(scene.value("prod-1"), "first");
+    cron.run(&["sync", "--outside-stages"]).expect(0);
+    scene.wait_until_shown("fleet", "was deployed outside the stages");
+    for command in ["stop", "resume", "rollback 1", "unpin"] {
+        cron.run(&command.split(' ').collect::<Vec<_>>()).expect(0);
+    }
+    drop(scene.daemon);
+    scene.fleet.configure("");
+    let _without_stages = scene.fleet.serve(&["--poll", "1s", "--sync", "manual"]);
+    wait("the end of the stage", || {
+        scene.fleet.json("prod-1", "/treekeeper/promotion")["stage"].is_null()
+    });
+    cron.run(&["sync"]).expect(0);
+}
+
+#[test]
+fn outside_of_stages_a_failed_tree_is_not_deployed_again_either() {
+    let scene = Scene::new(&["dev-1"], "period = '0s'\non_failure = 'rollback'", "");
+    let bad = scene.push("bad-dev");
+    scene.wait_for_event("rolled-back", &bad);
+    scene.fleet.repository.commit(&[("README", "typo")]);
+    scene.wait_until_shown(
+        "status --fetch",
+        &format!("it has the same tree as {bad:.12}, which failed here"),
+    );
+    assert_eq!(scene.value("dev-1"), "first");
+}

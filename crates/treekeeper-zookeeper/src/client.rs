@@ -93,6 +93,11 @@ impl Client {
             .load(std::sync::atomic::Ordering::Relaxed)
     }
 
+    /// Returns the number of its present or last connection.
+    pub fn connection(&self) -> u64 {
+        self.status.borrow().connections
+    }
+
     /// Waits until the session has no connection.
     pub async fn disconnected(&self) {
         let is_lost = |status: &Status| !matches!(status.state, State::Connected | State::ReadOnly);

@@ -12,6 +12,7 @@ use crate::session::{Answer, Call, Reads};
 pub struct MultiWrite<'a> {
     client: &'a Client,
     frame: MultiFrame<'a>,
+    connection: Option<u64>,
 }
 
 /// Reads in one round trip, each with its own result; servers before 3.6 do not know them.
@@ -24,7 +25,16 @@ impl<'a> MultiWrite<'a> {
     /// Begins a transaction.
     pub fn new(client: &'a Client) -> MultiWrite<'a> {
         let frame = MultiFrame::new(Operation::Multi, client.chroot());
-        MultiWrite { client, frame }
+        MultiWrite {
+            client,
+            frame,
+            connection: None,
+        }
+    }
+
+    /// Makes it fail with a connection loss instead of being sent on another connection than this one.
+    pub fn only_on(&mut self, connection: u64) {
+        self.connection = Some(connection);
     }
 
     /// Adds a create of a persistent or an ephemeral znode.
@@ -49,7 +59,9 @@ impl<'a> MultiWrite<'a> {
 
     /// Sends the transaction now. The future returns its zxid if it set any data.
     pub fn send(self) -> impl Future<Output = Result<Option<i64>, MultiError>> + use<> {
-        let reply = self.client.call(Call::multi(Operation::Multi, self.frame));
+        let reply = self
+            .client
+            .call(Call::multi(Operation::Multi, self.frame).only_on(self.connection));
         async move {
             match reply.await? {
                 Answer::Multi(result) => result,

@@ -74,6 +74,26 @@ pub trait Client {
         }
     }
 
+    /// Reads the data of small znodes in one request; one that is absent or may not be read has none.
+    async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Vec<u8>; N], Self::Error> {
+        let ask = Ask::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
+        let found = match self.ask(&ask).await? {
+            Heard::Found(found) if found.len() == N => found,
+            heard => return Err(refusal(self, &ask, heard)),
+        };
+        let mut all = [const { Vec::new() }; N];
+        for (data, found) in all.iter_mut().zip(found) {
+            match found {
+                Found::Data(bytes, _) => *data = bytes.to_vec(),
+                Found::Refused(cause) if cause != OpFault::NoAuth => {
+                    return Err(refusal(self, &ask, Heard::Refused(None, cause)));
+                }
+                _ => {}
+            }
+        }
+        Ok(all)
+    }
+
     /// Lists a znode's children; none if it is absent.
     async fn children(&self, path: &str) -> Result<Vec<String>, Self::Error> {
         let ask = Ask::Read(vec![Read::Children(ZnodePath::spelled(path))]);

@@ -17,6 +17,8 @@ pub struct Call {
     /// How many results a multi or a multi-read must have.
     pub(super) operations: usize,
     pub(super) watch: Option<(WatchId, String, Kind)>,
+    /// The number of the only connection on which it may be sent.
+    pub(super) connection: Option<u64>,
 }
 
 /// The result of a request.
@@ -58,6 +60,7 @@ impl Call {
             frame,
             operations: 0,
             watch: None,
+            connection: None,
         }
     }
 
@@ -69,7 +72,13 @@ impl Call {
             frame,
             operations,
             watch: None,
+            connection: None,
         }
+    }
+
+    /// Makes it fail with a connection loss instead of being sent on another connection than this one.
+    pub fn only_on(self, connection: Option<u64>) -> Call {
+        Call { connection, ..self }
     }
 
     /// Returns a read of data that leaves a one-shot watch if it succeeds.

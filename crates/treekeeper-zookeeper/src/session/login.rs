@@ -100,6 +100,7 @@ impl<T> Session<T> {
             client::encode_request(&mut self.outgoing, XID_SET_WATCHES, &request);
         }
         (self.phase, self.unavailable_since) = (Phase::Ready, None);
+        self.connections += 1;
         self.emit(self.watches.tell_persistent(&WatchEvent::Restored));
         let state = if self.is_read_only {
             State::ReadOnly

@@ -66,6 +66,8 @@ pub struct Session<T> {
     watches: Table,
 
     phase: Phase,
+    /// How many connections have been ready.
+    connections: u64,
     is_read_only: bool,
     is_closing: bool,
     last_xid: i32,
@@ -118,6 +120,7 @@ impl<T> Session<T> {
             features: Features::default(),
             watches: Table::default(),
             phase: Phase::Disconnected,
+            connections: 0,
             is_read_only: false,
             is_closing: false,
             last_xid: 0,
@@ -321,6 +324,9 @@ impl<T> Session<T> {
     fn refusal(&self, call: &Call) -> Option<Error> {
         if let Phase::Ended(end) = &self.phase {
             return Some(Error::Ended(end.clone()));
+        }
+        if call.connection.is_some_and(|only| only != self.connections) {
+            return Some(Error::ConnectionLoss);
         }
         if !self.features.may_send(self.features.variant(call.operation)) {
             return Some(Error::Server(ErrorCode::Unimplemented));

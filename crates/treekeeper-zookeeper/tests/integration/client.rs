@@ -85,6 +85,23 @@ async fn the_session_and_its_watches_outlast_a_cut() {
 }
 
 #[tokio::test]
+async fn a_transaction_for_one_connection_is_not_sent_on_the_next() {
+    let (server, _, client) = start(Dialect::ZooKeeper).await;
+    let create_on = |connection| {
+        let mut writer = MultiWrite::new(&client);
+        writer.create("/a", None, &Acl::open(), CreateMode::Persistent);
+        writer.only_on(connection);
+        writer.send()
+    };
+    let first = client.connection();
+    server.faults().plan(1, Counted::Requests, Fault::CutBefore);
+    assert_eq!(client.exists("/").await, Err(Error::ConnectionLoss));
+    assert_eq!(create_on(first).await.unwrap_err().error, Error::ConnectionLoss);
+    assert_eq!(client.exists("/a").await, Ok(None));
+    create_on(client.connection()).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_session_is_resumed_until_it_is_closed() {
     let (server, options, client) = start(Dialect::ZooKeeper).await;
     let resume = |password: Vec<u8>| {

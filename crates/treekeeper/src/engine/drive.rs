@@ -9,13 +9,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::exchange::LastReading;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Depth, Failure, FailureKind, KnownCommits, LockAnswer, Outcome, Receipt, Request,
-    Restricted, Scope, Timestamp,
+    Answer, CommitAnswer, Commitment, Depth, Failure, FailureKind, KnownCommits, LockAnswer, Outcome,
+    Receipt, Request, Restricted, Scope, Timestamp,
 };
 use treekeeper_core::report::steps;
 
@@ -23,17 +24,14 @@ use super::approve::approve;
 use super::git_thread::GitThread;
 use super::job::no_repository;
 use super::link::force_aside;
-use super::live::Live;
 use super::look_around::{dropped, foresee_backup, note_missed, restricted};
 use super::prefetch::Prefetch;
 use super::{Job, Link, RepositorySource, Solr, Updates};
 use crate::progress::Amount;
-use crate::zk::{self, ExpectedChildren, Session, SessionOptions, ZkError};
+use crate::zk::{self, ExpectedChildren, ZkError};
 
 /// After a cancel, how long to wait in all for a transaction in flight and for learning its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);
-/// The pause between two attempts to reopen while waiting for a dead session's candidates to go.
-const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a job to its end on the session of `link`.
 ///
@@ -58,6 +56,7 @@ pub async fn drive(job: Job, link: &mut Link, updates: &Updates, cancel: &Cancel
         desired: None,
         fetched: None,
         restricted: Vec::new(),
+        last_reading: LastReading::default(),
         is_cleaning_up: false,
     };
     let (mut answer, mut holds_trees) = (Answer::Done, false);
@@ -109,6 +108,7 @@ struct Driver<'a> {
     fetched: Option<Revision>,
     /// Which znodes of the last commitment are not open to everybody.
     restricted: Vec<Restricted>,
+    last_reading: LastReading,
     /// Whether the current request is performed even after a cancel.
     is_cleaning_up: bool,
 }
@@ -198,7 +198,7 @@ impl Driver<'_> {
     async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
         let session = &self.link.session;
         Ok(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(zk::read_cluster(session, depth).await?),
+            Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
             Request::Fetch { known, prefetch } => self.fetch(known, prefetch).await?,
             Request::Relate { deployed, target } => {
                 let relate = move |source: &mut RepositorySource| source.relation(&deployed, &target);
@@ -232,11 +232,7 @@ impl Driver<'_> {
             Request::ReadAcls(paths) => Answer::Acls(zk::found_acls(session, &paths).await?),
             Request::Approve(approval) => approve(&approval).await,
             Request::ReadStore(paths) => Answer::Store(zk::read_store(session, &paths).await?),
-            Request::Commit(commitment) => {
-                let (answer, restricted) = zk::commit(session, &commitment, &self.halt()).await;
-                self.restricted = restricted;
-                Answer::Commit(answer)
-            }
+            Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),
             Request::CheckOnServer {
                 hosts,
                 state,
@@ -250,10 +246,10 @@ impl Driver<'_> {
                 let held = zk::barrier(session, &self.link.lock.candidates).await?;
                 Answer::BarrierAnswered {
                     held,
-                    cluster: zk::read_cluster(session, Depth::Hosts).await?,
+                    cluster: self.read_cluster(Depth::Hosts).await?,
                 }
             }
-            Request::Reopen => Answer::Cluster(self.reopen().await?),
+            Request::Reopen => Answer::Cluster(self.link.reopen().await?),
             Request::ReadBack(plan) => Answer::Differing(zk::differing(session, &plan).await?),
             Request::Release => {
                 self.link.is_spent = true;
@@ -263,6 +259,27 @@ impl Driver<'_> {
             }
             Request::Done(_) => unreachable!("the loop ends before"),
         })
+    }
+
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
+        let connection = self.link.session.connection();
+        let cluster = zk::read_cluster(&self.link.session, depth).await?;
+        self.last_reading = LastReading::new(connection, &cluster);
+        Ok(cluster)
+    }
+
+    async fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
+        let (session, connection) = (&self.link.session, self.link.session.connection());
+        if let Err(answer) = self
+            .last_reading
+            .confirm(connection, zk::read_cluster(session, Depth::Versions))
+            .await
+        {
+            return answer;
+        }
+        let (answer, restricted) = zk::commit(session, commitment, connection, &self.halt()).await;
+        self.restricted = restricted;
+        answer
     }
 
     async fn fetch(&mut self, known: KnownCommits, prefetch: Scope) -> Result<Answer, Failure> {
@@ -437,46 +454,5 @@ impl Driver<'_> {
                 since_ms: lock.since_ms,
             },
         }))
-    }
-
-    /// Opens a new session, waits until the old one's candidates are gone, and reads the cluster.
-    async fn reopen(&mut self) -> Result<ClusterReading, Failure> {
-        self.link.is_spent = true;
-        // What is known of the tree was known on the session that is lost.
-        (self.link.live, self.link.plans) = (Live::Read, None);
-        let granted = self.link.session.timeout();
-        let limit = granted * 2 + self.link.access.session.request_timeout;
-        let deadline = Instant::now() + limit;
-        loop {
-            match self.reopen_once(deadline).await {
-                Ok(Some(cluster)) => return Ok(cluster),
-                Ok(None) if Instant::now() > deadline => {
-                    let action = "waiting for the lost session to expire".to_owned();
-                    return Err(ZkError::Deadline { action, limit }.into());
-                }
-                Err(error) if Instant::now() > deadline => return Err(error.into()),
-                // An unstable server may lose this session too: try again with the next one.
-                Ok(None) | Err(_) => tokio::time::sleep(REOPEN_PAUSE).await,
-            }
-        }
-    }
-
-    /// Tries once, on a new session; `None` if the old session's candidates are still there at the deadline.
-    async fn reopen_once(&mut self, deadline: Instant) -> Result<Option<ClusterReading>, ZkError> {
-        let connect_timeout = deadline.saturating_duration_since(Instant::now());
-        let options = SessionOptions {
-            connect_timeout,
-            ..self.link.access.session.clone()
-        };
-        // This drops the old session's client, which asks the server to end it.
-        self.link.session = Session::open(&options).await?;
-        let left = deadline.saturating_duration_since(Instant::now());
-        let (style, candidates) = (self.link.access.lock, &self.link.lock.candidates);
-        if !zk::departed(&self.link.session, style, candidates, left).await? {
-            return Ok(None);
-        }
-        let cluster = zk::read_cluster(&self.link.session, Depth::Hosts).await?;
-        self.link.lock.candidates.clear();
-        Ok(Some(cluster))
     }
 }

@@ -1,20 +1,22 @@
 //! A session as the core's [`Client`], on which the protocols of agents and daemons run.
 
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use treekeeper_core::controller::{ClusterClient, Runtime};
 use treekeeper_core::exchange::{Ask, Client, Fault, Found, Heard};
 use treekeeper_core::model::LiveTree;
-use treekeeper_core::model::cluster::Host;
-use treekeeper_core::operation::{Depth, OpFault, Scope};
+use treekeeper_core::model::cluster::{ClusterReading, Host, LockStyle};
+use treekeeper_core::model::history::Recorded;
+use treekeeper_core::model::lock_queue::Contender;
+use treekeeper_core::operation::{Denial, Depth, OpFault, Scope};
+use treekeeper_core::plan::Plan;
 
 use super::answer::stat_of;
 use super::exchange::UNREADABLE_PAUSE;
-use super::{ReadMethod, Session, ZkError, observe, read_cluster};
-
-static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+use super::{ReadMethod, Session, ZkError, contenders, denied, observe, read_cluster, read_history};
+use crate::runtime::Tokio;
 
 impl Client for Session {
     type Error = ZkError;
@@ -33,7 +35,7 @@ impl Client for Session {
     }
 
     fn now(&self) -> Duration {
-        ORIGIN.elapsed()
+        Tokio.now()
     }
 
     fn error_of(&self, fault: Fault) -> ZkError {
@@ -99,5 +101,38 @@ impl Client for Session {
 
     async fn reconnected(&self) {
         Session::reconnected(self).await;
+    }
+}
+
+impl ClusterClient for Session {
+    fn runtime(&self) -> impl Runtime {
+        Tokio
+    }
+
+    async fn read_cluster(&self, depth: Depth) -> Result<ClusterReading, ZkError> {
+        read_cluster(self, depth).await
+    }
+
+    async fn contenders(&self, lock: LockStyle) -> Result<Vec<Contender>, ZkError> {
+        contenders(self, lock).await
+    }
+
+    async fn history(&self) -> Result<Vec<Recorded>, ZkError> {
+        read_history(self).await
+    }
+
+    async fn denials(&self, plan: &Plan) -> Result<Vec<Denial>, ZkError> {
+        denied(self, plan).await
+    }
+
+    fn denied_path(error: &ZkError) -> Option<&str> {
+        match error {
+            ZkError::Denied { path, .. } => Some(path),
+            _ => None,
+        }
+    }
+
+    fn is_unanswered(error: &ZkError) -> bool {
+        matches!(error, ZkError::Deadline { .. } | ZkError::SessionLost(_))
     }
 }

@@ -17,10 +17,11 @@ use super::{Session, ZkError};
 /// Applies the commitment's transactions in order: the first alone, then at most as many at once as it
 /// allows; also returns which new znodes are not open to everybody.
 ///
-/// When `halt` is cancelled, nothing more is sent, and transactions in flight are waited for.
+/// None is sent on another connection than this one. When `halt` is cancelled, nothing more is sent, and transactions in flight are waited for.
 pub async fn commit(
     session: &Session,
     commitment: &Arc<Commitment>,
+    connection: u64,
     halt: &CancellationToken,
 ) -> (CommitAnswer, Vec<Restricted>) {
     let plan = commitment.plan();
@@ -44,7 +45,7 @@ pub async fn commit(
         while let Some(multi) = pipeline.send() {
             let deadline = Instant::now() + session.request_timeout;
             // This sends the request; the future only waits for the reply.
-            let reply = session.write(&multi, &acls);
+            let reply = session.write(&multi, &acls, Some(connection));
             in_flight.push_back(async move {
                 match session.once("applying", "the plan", deadline, reply).await {
                     Ok(Ok(heard)) => heard,

@@ -7,6 +7,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
 use treekeeper_core::model::remedy::{Again, Remedy};
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
+use treekeeper_core::report::problem::{Kind, SessionError};
 use treekeeper_zookeeper::sasl::SaslError;
 use treekeeper_zookeeper::{End, Error, ErrorCode};
 
@@ -111,6 +112,17 @@ pub enum ZkError {
         action: String,
         reason: String,
     },
+}
+
+impl SessionError for ZkError {
+    fn kind(&self) -> Kind {
+        match self {
+            ZkError::Ambiguous(_) => Kind::Unknown,
+            ZkError::NoNode(_) => Kind::Absent,
+            ZkError::Denied { .. } => Kind::Denied,
+            _ => Kind::Error,
+        }
+    }
 }
 
 impl ZkError {

@@ -131,6 +131,11 @@ impl Session {
         }
     }
 
+    /// Returns the number of its present or last connection.
+    pub fn connection(&self) -> u64 {
+        self.client.connection()
+    }
+
     /// Returns the session's id, which ZooKeeper prints as `0x100000abcd0001`.
     pub fn id(&self) -> i64 {
         self.client.key().id

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use super::Client;
 use super::host_node::watch_hosts;
-use crate::convergence::{Rest, Step};
+use crate::convergence::{Rest, Step, WAITING};
 use crate::model::{DataVersion, Value};
 use state::{LOOK, OrHalt, any};
 
@@ -79,6 +79,13 @@ impl<M: Machine> Agent<M> {
             if self.record.state != "error" {
                 // Another agent of this name may have the host's node by now, and wait for these.
                 self.release_left(client).await.or_halt()?;
+            }
+        }
+        if self.record.state == "error" {
+            // On a new node, the error of an earlier version would look like a failure of the present one.
+            let (hosts, _) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
+            if matches!(self.convergence.next(hosts.as_ref()), Step::Deploy(_)) {
+                self.record.state = WAITING;
             }
         }
         self.report(client).await?;

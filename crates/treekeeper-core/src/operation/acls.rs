@@ -221,6 +221,11 @@ impl Operation {
         let is_covered = |target: &Target| {
             let known = memory.and_then(|memory| memory.recall(target, self.cluster.state.version()));
             only.as_ref().is_none_or(|only| only.contains(&target.path))
+                || self
+                    .options
+                    .within
+                    .as_ref()
+                    .is_some_and(|within| !target.path.is_within(within))
                 || known.is_some_and(|known| known.acl.is_same_as(&target.acl))
                 || outside.find(&target.path).is_some()
         };

@@ -352,12 +352,10 @@ impl<'a> Judge<'a> {
         first: Option<&str>,
         aims: &mut BTreeMap<String, Aim>,
     ) -> Option<Timestamp> {
-        let limit = self.stage.max_parallel?;
+        let limit = self.facts.limit(self.members().next()?)?;
         // A cluster without a verdict keeps its turn, however long that takes and even if it cannot be reached.
-        let busy = self.members().filter_map(|member| member.verdict(commit));
-        let busy = busy
-            .filter(|it| it.state == VerdictState::Watching && !it.is_settled())
-            .count();
+        let (busy, others): (Vec<&Member>, Vec<_>) =
+            self.members().partition(|it| self.facts.holds_turn(it, commit));
         // An approval reaches the clusters one by one, and those that get it later keep their places.
         let approvals = self.members().flat_map(|it| &it.standing.ledger.approvals);
         let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
@@ -368,7 +366,7 @@ impl<'a> Judge<'a> {
             aims.get(&member.name)
                 .is_some_and(|aim| aim.wait.is_none() || is_next(aim))
         };
-        let mut queue: Vec<&Member> = self.members().filter(is_ready).collect();
+        let mut queue: Vec<&Member> = others.into_iter().filter(is_ready).collect();
         queue.sort_by_key(|member| {
             let is_hindered = member.unreachable.is_some() || member.standing.trouble.is_some();
             (
@@ -377,7 +375,7 @@ impl<'a> Judge<'a> {
                 is_hindered,
             )
         });
-        for member in queue.into_iter().skip(limit.saturating_sub(busy)) {
+        for member in queue.into_iter().skip(limit.saturating_sub(busy.len())) {
             let aim = aims
                 .get_mut(&member.name)
                 .filter(|aim| aim.wait.is_none() && member.standing.applying.is_none());

@@ -4,8 +4,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::rejection::Rejection;
-use super::trees::short_digest;
+use super::records::{Rejection, Turn, short_digest};
 use crate::model::cluster::ClusterReading;
 use crate::model::{Revision, printable};
 
@@ -42,6 +41,9 @@ pub struct Ledger {
     /// The last commits that the gates of its stage have let through.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub admitted: Vec<Revision>,
+    /// The claims on turns of `max_parallel` that it stores as a witness.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub turns: Vec<Turn>,
 }
 
 /// The record that a cluster belongs to a stage.

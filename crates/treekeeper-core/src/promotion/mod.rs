@@ -11,8 +11,10 @@ mod follow_up;
 mod grant;
 mod ledger;
 mod recheck;
+mod records;
 mod rejection;
 mod trees;
+mod turns;
 mod wait;
 mod watch;
 
@@ -22,8 +24,7 @@ pub use decide::{Aim, Decision, Outlook};
 pub use facts::{Facts, Member, Stage, Standing, Trouble};
 pub use grant::GrantFault;
 pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
-pub use rejection::{Cause, Rejection};
-pub use trees::short_digest;
+pub use records::{Cause, Rejection, Turn, short_digest};
 pub use wait::Wait;
 pub use watch::{Due, HostsState, OnFailure, WatchRules};
 

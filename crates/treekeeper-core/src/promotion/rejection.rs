@@ -1,12 +1,10 @@
 //! The commits that a stage has rejected, and the copies of them that survive the outage of their cluster.
 
-use std::fmt;
-
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
 
 use super::facts::{Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};
+use super::records::{Cause, Rejection};
 use super::watch::shortened;
 use crate::model::{Revision, listed, printable};
 
@@ -15,59 +13,6 @@ const REJECTIONS_MAX: usize = 20;
 
 /// Clusters that a warning names.
 const NAMED_MAX: usize = 5;
-
-/// A commit that goes no further because of one cluster; `Display` is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rejection {
-    pub commit: Revision,
-    pub cluster: String,
-    pub cause: Cause,
-    /// The digest of its tree for that cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tree: Option<String>,
-}
-
-/// The cause of a rejection.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "kebab-case")]
-pub enum Cause {
-    RolledBack,
-    /// Its files have an error, so it was never deployed there.
-    Invalid {
-        reason: String,
-        at: Timestamp,
-    },
-    /// Its tree is that of a commit that failed.
-    SameTree {
-        failed: Revision,
-    },
-    /// A newer commit restored the previous tree during its watch.
-    Reverted {
-        by: Revision,
-    },
-    #[serde(other)]
-    Failed,
-}
-
-impl fmt::Display for Rejection {
-    /// Writes a sentence without its subject, the commit.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cluster = printable(&self.cluster);
-        match &self.cause {
-            Cause::Failed => write!(formatter, "failed in {cluster}"),
-            Cause::RolledBack => write!(formatter, "was rolled back in {cluster}"),
-            Cause::Invalid { reason, .. } => write!(formatter, "failed in {cluster}: {}", printable(reason)),
-            Cause::SameTree { failed } => write!(
-                formatter,
-                "has the same tree as {failed:.12}, which failed in {cluster}"
-            ),
-            Cause::Reverted { by } => write!(
-                formatter,
-                "was reverted by {by:.12} before it passed in {cluster}"
-            ),
-        }
-    }
-}
 
 impl Rejection {
     fn of(member: &Member, verdict: &Verdict) -> Option<Rejection> {

@@ -5,26 +5,18 @@
 use super::decide::Judge;
 use super::facts::{Facts, Member, Trouble};
 use super::ledger::{Ledger, Verdict, VerdictState};
-use super::rejection::{Cause, Rejection};
+use super::records::{Cause, Rejection};
 use super::wait::Wait;
 use crate::model::Revision;
 
 /// The most candidates of a stage, and the most commits after a watched one, whose trees are compared.
 const COMPARED_MAX: usize = 20;
 
-/// Digits of a tree's digest that are compared and stored.
-const DIGEST_DIGITS: usize = 32;
-
-/// Returns the part of a tree's digest that is compared.
-pub fn short_digest(digest: &str) -> String {
-    format!("{digest:.DIGEST_DIGITS$}")
-}
-
 /// A commit, and the digest of its tree if that was stored.
-type Stored<'a> = (&'a Revision, Option<&'a str>);
+pub(super) type Stored<'a> = (&'a Revision, Option<&'a str>);
 
 impl Verdict {
-    fn stored(&self) -> Stored<'_> {
+    pub(super) fn stored(&self) -> Stored<'_> {
         (&self.commit, self.watch.tree.as_deref())
     }
 }
@@ -50,12 +42,12 @@ impl Member {
         stored.or_else(|| self.trees.get(commit)?.as_deref())
     }
 
-    fn has_same_tree(&self, commit: &Revision, other: Stored) -> bool {
+    pub(super) fn has_same_tree(&self, commit: &Revision, other: Stored) -> bool {
         self.tree((commit, None))
             .is_some_and(|tree| Some(tree) == self.tree(other))
     }
 
-    fn lacks(&self, (commit, stored): Stored) -> bool {
+    pub(super) fn lacks(&self, (commit, stored): Stored) -> bool {
         stored.is_none() && !self.trees.contains_key(commit)
     }
 
@@ -92,14 +84,19 @@ impl Facts {
             return Vec::new();
         };
         let mut wanted = self.suspects(member);
-        if !wanted.is_empty() {
+        let (is_compared, unjudged) = (!wanted.is_empty(), self.unjudged(member));
+        if is_compared || !unjudged.is_empty() {
             let candidates = Judge::new(self, stage, jiff::Timestamp::MIN).candidates();
             let newest = candidates.into_iter().take(COMPARED_MAX).chain(self.branch.tip());
-            wanted.extend(
-                newest
-                    .filter(|it| member.verdict(it).is_none())
-                    .map(|it| (it, None)),
-            );
+            let deployed = self
+                .members_of(stage)
+                .filter_map(Member::current)
+                .filter(|_| !unjudged.is_empty());
+            let is_other = |commit: &Revision| unjudged.iter().any(|it| it.0 != commit);
+            let next = newest.chain(deployed).filter(|it| self.branch.age(it).is_some());
+            let next = next.filter(|it| member.verdict(it).is_none() && (is_compared || is_other(it)));
+            let next: Vec<Stored> = next.map(|it| (it, None)).collect();
+            wanted.extend(unjudged.iter().filter(|_| !next.is_empty()).chain(&next));
         }
         let newer: Vec<Stored> = self.possible_reverts(member).map(|it| (it, None)).collect();
         if let Some(previous) = member.previous().filter(|_| !newer.is_empty()) {

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::rejection::Rejection;
+use super::records::Rejection;
 use crate::model::{Revision, utc};
 
 /// A reason why a cluster may not deploy a commit now; `Display` is safe to print.
@@ -33,4 +33,17 @@ pub enum Wait {
     },
     #[error("the stage deploys to {limit} at a time, and other clusters are first")]
     Turn { limit: usize },
+    #[error("its turn could not be recorded in a majority of {}", names.join(", "))]
+    Witnesses { names: Vec<String> },
+}
+
+impl Wait {
+    /// Returns whether the commit has reached the stage, and only a person, the time or its turn holds it back.
+    pub fn is_of_stage(&self) -> bool {
+        use Wait::{Approval, Freeze, Turn, Window, Witnesses};
+        matches!(
+            self,
+            Approval { .. } | Window { .. } | Freeze { .. } | Turn { .. } | Witnesses { .. }
+        )
+    }
 }

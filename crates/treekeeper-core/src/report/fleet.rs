@@ -213,19 +213,8 @@ impl ClusterReport {
             .drift
             .is_found()
             .then(|| format!("the tree has drifted: {}", status.drift.counted()));
-        let ungated = member
-            .standing
-            .ledger
-            .current_verdict()
-            .filter(|it| it.outside_stages && member.stage.is_some());
-        let ungated = ungated.map(|it| {
-            format!(
-                "{:.12} was deployed outside the stages, without their gates",
-                it.commit
-            )
-        });
         let all = [
-            ungated.map(|why| (Is::Ungated, why)),
+            ungated(member).map(|why| (Is::Ungated, why)),
             member.unreachable.clone().map(|why| (Is::Unreachable, why)),
             of_standing,
             next,
@@ -247,6 +236,17 @@ impl ClusterReport {
             detail: Invocation::of_cluster(&member.name).text(&detail).into_owned(),
         }
     }
+}
+
+/// Returns the sentence about a cluster whose commit did not pass the gates of its stage.
+fn ungated(member: &Member) -> Option<String> {
+    let verdict = member.standing.ledger.current_verdict();
+    let commit = &verdict
+        .filter(|it| it.outside_stages && member.stage.is_some())?
+        .commit;
+    Some(format!(
+        "{commit:.12} was deployed outside the stages, without their gates"
+    ))
 }
 
 fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {

@@ -155,3 +155,46 @@ fn the_check_runs_after_a_rollback_until_it_is_healthy() {
     assert_eq!(ledger.latest().unwrap().still_unhealthy, None);
     assert_eq!(ledger.due(&HostsState::Converged, &RULES, at(50)), Due::Nothing);
 }
+
+/// Returns a fleet whose prod takes one cluster at a time, after prod-1 has claimed commit 2 and become unreachable.
+fn after_a_claim(tip: char, dev: &str) -> Facts {
+    let mut facts = fleet(tip, &[dev], &["1+", "1+"]);
+    prod(&mut facts).max_parallel = Some(1);
+    let turn = Turn {
+        commit: commit('2'),
+        cluster: "prod-1".to_owned(),
+    };
+    facts.clone().claim(own(&mut facts, 0), &turn);
+    forget(&mut facts, 1);
+    facts
+}
+
+#[test]
+fn a_claim_holds_the_turn_of_an_unreachable_cluster_until_its_health_period_is_over() {
+    let mut facts = after_a_claim('2', "1+ 2+");
+    assert_snapshot!(aims(&facts, 0), @"prod-1: 2; prod-2: 2, but the stage deploys to 1 at a time, and other clusters are first");
+    facts.members[1].unreachable = None;
+    *own(&mut facts, 1) = ledger("1+ 2+");
+    assert_eq!(aims(&facts, 0), "prod-2: 2");
+    let turn = Turn {
+        commit: commit('2'),
+        cluster: "prod-2".to_owned(),
+    };
+    facts.clone().claim(own(&mut facts, 0), &turn);
+    assert_eq!(own(&mut facts, 0).turns, [turn]);
+}
+
+#[test]
+fn a_claim_also_holds_back_a_newer_commit_unless_its_tree_is_known_to_differ() {
+    let mut facts = after_a_claim('3', "1+ 2+ 3+");
+    let waits = |facts: &Facts| facts.turn_wait(&facts.members[2], &commit('3')).is_some();
+    assert!(!waits(&facts));
+    give_tree(&mut facts, 1, ('3', '2'));
+    assert!(waits(&facts));
+    facts.members[1].trees = Arc::default();
+    assert!(waits(&facts));
+    assert_eq!(
+        facts.missing_trees(&facts.members[1]),
+        ['1', '2', '3'].map(commit)
+    );
+}

@@ -2,6 +2,7 @@
 //! approvals, ACL identities and the list of decrypted znodes. `scripts/release/stored.py` describes the scenes.
 
 use serde_json::{Value, json};
+use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::Release;
@@ -60,6 +61,21 @@ fn the_backups_of_a_repair_an_edit_and_a_restore_are_restored() {
                 "written by hand"
             ]
         );
+    }
+}
+
+#[test]
+fn every_ledger_is_written_back_as_it_was_read() {
+    for release in Release::with_safeguards() {
+        for scene in ["failed", "promoted-dev", "promoted-prod"] {
+            let znodes: Vec<Value> =
+                serde_json::from_str(&release.read(&format!("znodes/{scene}.json"))).unwrap();
+            let stored = znodes.iter().find(|it| it["path"] == LEDGER_PATH).unwrap()["data"]
+                .as_str()
+                .unwrap();
+            let written = Ledger::read(stored.as_bytes()).unwrap().to_bytes();
+            assert_eq!(String::from_utf8(written).unwrap(), stored, "{scene}");
+        }
     }
 }
 

@@ -1,0 +1,76 @@
+//! The records that a ledger stores beside its verdicts and approvals.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{Revision, printable};
+
+/// Digits of a tree's digest that are compared and stored.
+const DIGEST_DIGITS: usize = 32;
+
+/// A commit that goes no further because of one cluster; `Display` is safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rejection {
+    pub commit: Revision,
+    pub cluster: String,
+    pub cause: Cause,
+    /// The digest of its tree for that cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tree: Option<String>,
+}
+
+/// The cause of a rejection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum Cause {
+    RolledBack,
+    /// Its files have an error, so it was never deployed there.
+    Invalid {
+        reason: String,
+        at: Timestamp,
+    },
+    /// Its tree is that of a commit that failed.
+    SameTree {
+        failed: Revision,
+    },
+    /// A newer commit restored the previous tree during its watch.
+    Reverted {
+        by: Revision,
+    },
+    #[serde(other)]
+    Failed,
+}
+
+/// A cluster's claim that it is about to deploy a commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    pub commit: Revision,
+    pub cluster: String,
+}
+
+impl fmt::Display for Rejection {
+    /// Writes a sentence without its subject, the commit.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let cluster = printable(&self.cluster);
+        match &self.cause {
+            Cause::Failed => write!(formatter, "failed in {cluster}"),
+            Cause::RolledBack => write!(formatter, "was rolled back in {cluster}"),
+            Cause::Invalid { reason, .. } => write!(formatter, "failed in {cluster}: {}", printable(reason)),
+            Cause::SameTree { failed } => write!(
+                formatter,
+                "has the same tree as {failed:.12}, which failed in {cluster}"
+            ),
+            Cause::Reverted { by } => write!(
+                formatter,
+                "was reverted by {by:.12} before it passed in {cluster}"
+            ),
+        }
+    }
+}
+
+/// Returns the part of a tree's digest that is compared.
+pub fn short_digest(digest: &str) -> String {
+    format!("{digest:.DIGEST_DIGITS$}")
+}

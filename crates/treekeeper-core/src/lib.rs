@@ -9,6 +9,7 @@ pub mod action;
 pub mod adoption;
 pub mod capture;
 pub mod code;
+pub mod controller;
 pub mod convergence;
 pub mod document;
 pub mod exchange;

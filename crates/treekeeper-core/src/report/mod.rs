@@ -37,6 +37,7 @@ pub mod owed;
 pub mod page;
 pub mod plan;
 mod preview;
+pub mod problem;
 pub mod published;
 pub mod reading;
 pub mod recovery;

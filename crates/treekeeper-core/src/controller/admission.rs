@@ -1,0 +1,211 @@
+//! Adds the gates of health verdicts and stages to the request of a sync or a rollback.
+
+use super::link::ClusterClient;
+use super::store::ledger;
+use crate::code::Code;
+use crate::gate::Withheld;
+use crate::model::remedy::Lift;
+use crate::model::{Intent, Revision, printable};
+use crate::operation::{Mode, Outcome, Receipt, Timestamp};
+use crate::promotion::{Aim, Facts, Ledger, StageRecord, VerdictState};
+use crate::report::ending::Ending;
+use crate::report::problem::Problem;
+
+use super::request::SyncRequest;
+
+/// Adds the gates of a watched cluster's verdicts to a request.
+///
+/// Before a deployment the ledger is also stored, so that it has the commit that is about to be replaced, and the one that
+/// the stage has admitted.
+///
+/// # Errors
+/// A ledger that cannot be read or written, except for a rollback, which nothing here may prevent.
+pub async fn by_verdicts(
+    session: &impl ClusterClient,
+    request: &mut SyncRequest,
+    mode: Mode,
+    stage: Option<&StageRecord>,
+) -> Result<(), Problem> {
+    let admitted = request.revision.as_deref().and_then(Revision::parse);
+    let admitted = admitted.filter(|_| request.admission.withheld.is_empty());
+    let admit = |ledger: &mut Ledger, _: &_| {
+        stage
+            .into_iter()
+            .for_each(|stage| ledger.admit(stage, admitted.as_ref()))
+    };
+    let read = match mode {
+        Mode::Apply => ledger::update(session, admit).await,
+        Mode::DryRun | Mode::Plan => ledger::read(session).await,
+    };
+    let (ledger, current) = match read {
+        Err(_) if request.intent == Intent::Rollback => (Ledger::default(), None),
+        read => read.map(|(ledger, cluster)| (ledger, cluster.current()))?,
+    };
+    match (stage.is_some(), request.intent) {
+        (false, _) if request.grants.force || request.is_named() => return Ok(()),
+        (false, _) => without_failed(request, &ledger),
+        (true, Intent::Rollback) => only_back(request, &ledger),
+        (true, Intent::Deploy | Intent::Repair) => without_rejected(request, &ledger),
+    }
+    // The cluster's commit can fail and be rolled back before this sync has the lock.
+    let undone = current.filter(|_| mode == Mode::Apply).map(|commit| Withheld {
+        commit,
+        why: "it was replaced during this sync".to_owned(),
+        lift: Lift::FailedCommit,
+    });
+    request.admission.withheld.extend(undone);
+    Ok(())
+}
+
+/// Keeps a cluster of a stage from commits that it has rejected since the stage's facts were read.
+fn without_rejected(request: &mut SyncRequest, ledger: &Ledger) {
+    let rejected = ledger.verdicts.iter().filter(|it| it.is_rejected());
+    request
+        .admission
+        .withheld
+        .extend(rejected.map(|verdict| Withheld {
+            commit: verdict.commit.clone(),
+            why: "it failed or was rolled back here".to_owned(),
+            lift: Lift::Promotion(None),
+        }));
+}
+
+/// Keeps a configuration without stages from deploying to a cluster that has recorded one.
+///
+/// `section` is the cluster's name if a daemon serves it from a section; such a daemon takes it out of its stage.
+///
+/// # Errors
+/// A ledger that cannot be read or written, except for a rollback.
+pub async fn without_stage(
+    session: &impl ClusterClient,
+    request: &mut SyncRequest,
+    mode: Mode,
+    (stored, section): (Result<Option<Ledger>, Problem>, Option<&str>),
+) -> Result<(), Problem> {
+    let is_free = request.intent == Intent::Rollback || request.outside_stages;
+    let ledger = stored
+        .or_else(|problem| if is_free { Ok(None) } else { Err(problem) })?
+        .unwrap_or_default();
+    let Some(stage) = &ledger.stage else {
+        return Ok(());
+    };
+    if section == Some(&stage.cluster)
+        || (request.outside_stages && request.grants.adopt && mode == Mode::Apply)
+    {
+        ledger::update(session, |ledger, _| ledger.stage = None).await?;
+    } else if request.intent == Intent::Rollback {
+        only_back(request, &ledger);
+    } else if !request.outside_stages {
+        request.admission.unknown_stage = Some(printable(&stage.name).into_owned());
+    }
+    Ok(())
+}
+
+/// Records whether the files of a stage's commit have errors for this cluster, which fails the commit in the stage.
+///
+/// # Errors
+/// A ledger that cannot be read or written.
+pub async fn note_files(
+    session: &impl ClusterClient,
+    cluster: &str,
+    receipt: &Receipt,
+    was_rejected: bool,
+) -> Result<(), Problem> {
+    let ended = Ending::of(receipt);
+    // An obstacle is in the live tree, and can go away.
+    let error = ended
+        .reasons
+        .first()
+        .filter(|_| ended.needs_another_commit && !ended.codes.contains(&Code::OBSTACLE));
+    let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
+    if let Some(commit) = receipt
+        .revision
+        .as_ref()
+        .filter(|_| error.is_some() || is_cleared)
+    {
+        let note = |ledger: &mut Ledger, _: &_| {
+            ledger.note_files((cluster, commit), error.map(String::as_str), session.time())
+        };
+        ledger::update(session, note).await?;
+    }
+    Ok(())
+}
+
+/// Keeps a cluster outside of any stage from commits that failed in it.
+fn without_failed(request: &mut SyncRequest, ledger: &Ledger) {
+    let failed = ledger
+        .verdicts
+        .iter()
+        .filter(|it| it.state == VerdictState::Failed);
+    request.admission.withheld.extend(failed.map(|verdict| Withheld {
+        commit: verdict.commit.clone(),
+        why: format!(
+            "it failed here before: {}",
+            printable(verdict.reason.as_deref().unwrap_or_default())
+        ),
+        lift: Lift::FailedCommit,
+    }));
+    let trees = ledger
+        .failed_trees()
+        .filter_map(|(commit, tree)| Some((commit.clone(), tree?.to_owned())));
+    request.admission.failed_trees = trees.collect();
+}
+
+/// Watches a failed commit again that a forced sync has confirmed.
+///
+/// # Errors
+/// A ledger that cannot be read or written.
+pub async fn forgive(session: &impl ClusterClient, receipt: &Receipt) -> Result<(), Problem> {
+    if let Some(commit) = receipt.revision.as_ref().filter(|_| receipt.outcome.is_success()) {
+        ledger::update(session, |ledger, _| ledger.forgive(commit, session.time())).await?;
+    }
+    Ok(())
+}
+
+/// Keeps a rollback from taking a cluster of a stage to a commit that it never had.
+fn only_back(request: &mut SyncRequest, ledger: &Ledger) {
+    let known = ledger.verdicts.iter().filter(|it| !it.is_rejected());
+    request.admission.rollback_targets = Some(known.map(|it| it.commit.clone()).collect());
+}
+
+/// Makes the request one for the commit of an aim, which is refused if it has to wait.
+pub fn aim_at(request: &mut SyncRequest, Aim { commit, wait }: Aim, stage: Option<&str>) {
+    (request.revision, request.is_fetched, request.is_chosen) = (Some(commit.to_string()), true, true);
+    let withheld = wait.map(|wait| Withheld {
+        lift: Lift::Promotion(stage.map(|stage| (stage.to_owned(), commit.clone()))),
+        commit,
+        why: wait.to_string(),
+    });
+    request.admission.withheld.extend(withheld);
+}
+
+/// Applies the gates of its stage to a person's sync of a cluster; `asked` is the commit that the request names.
+///
+/// # Errors
+/// The branch is not known.
+pub fn in_stage(
+    request: &mut SyncRequest,
+    facts: &Facts,
+    cluster: &str,
+    asked: Option<&Revision>,
+    now: Timestamp,
+) -> Result<(), Problem> {
+    let member = facts.member(cluster);
+    let aim = member.and_then(|member| facts.aim_of_sync(member, asked, now));
+    let mut aim = aim.ok_or_else(|| Problem::error("the branch has not been fetched yet"))?;
+    let is_repair = request.intent == Intent::Repair && asked.is_none() && aim.wait.is_some();
+    if let Some(current) = member.and_then(|member| member.current()).filter(|_| is_repair) {
+        aim = Aim {
+            commit: current.clone(),
+            wait: None,
+        };
+    }
+    aim_at(
+        request,
+        aim,
+        member
+            .and_then(|it| it.stage)
+            .map(|stage| &facts.stages[stage].name[..]),
+    );
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! What changed in what a daemon publishes, for those who want to read it again.
+
+use std::collections::BTreeMap;
+
+use crate::operation::Timestamp;
+use crate::report::status::ClusterStatus;
+use strum::{IntoStaticStr, VariantArray};
+
+/// A part of what is published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "lowercase", const_into_str)]
+pub enum Topic {
+    Status,
+    Plan,
+    Drift,
+    Hosts,
+    History,
+    Activity,
+}
+
+impl Topic {
+    /// Returns the topics of which two reports say different things; when they were made doesn't count.
+    pub fn differing(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Topic> {
+        let as_new = ClusterStatus {
+            observed_at: new.observed_at.clone(),
+            observed: new.observed.clone(),
+            reading: new.reading.clone(),
+            ..old.clone()
+        };
+        let changed = |topic: &Topic| match topic {
+            Topic::Status => as_new != *new,
+            Topic::Plan => (&old.target, &old.commit, &old.drift) != (&new.target, &new.commit, &new.drift),
+            Topic::Drift => old.drift != new.drift,
+            Topic::Hosts => (&old.hosts, &old.version) != (&new.hosts, &new.version),
+            Topic::History => old.commit != new.commit,
+            Topic::Activity => false,
+        };
+        Topic::VARIANTS.iter().copied().filter(changed).collect()
+    }
+}
+
+/// When each topic last changed, counted in generations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Changes {
+    generation: u64,
+    last: BTreeMap<Topic, u64>,
+}
+
+impl Changes {
+    /// Returns that everything is new. The first generation is greater than those of a daemon that ran here before.
+    pub fn new(now: Timestamp) -> Changes {
+        let generation = u64::try_from(now.as_millisecond()).unwrap_or_default();
+        Changes {
+            generation,
+            last: Topic::VARIANTS.iter().map(|topic| (*topic, generation)).collect(),
+        }
+    }
+
+    /// Returns the present generation.
+    pub fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// Returns what changed after `generation`: everything if that is none of this daemon's.
+    pub fn since(&self, generation: u64) -> Vec<Topic> {
+        let is_known = generation <= self.generation;
+        let changed = self
+            .last
+            .iter()
+            .filter(|(_, last)| !is_known || **last > generation);
+        changed.map(|(topic, _)| *topic).collect()
+    }
+
+    /// Begins a generation in which these are new.
+    pub fn note(&mut self, topics: &[Topic]) {
+        self.generation += 1;
+        self.last
+            .extend(topics.iter().map(|topic| (*topic, self.generation)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::status::Observations;
+
+    #[test]
+    fn a_reader_learns_what_changed_since_it_read() {
+        let mut changes = Changes::new(Timestamp::constant(1_800_000_000, 0));
+        let first = changes.generation();
+        assert_eq!(changes.since(0), Topic::VARIANTS);
+        assert_eq!(changes.since(first), []);
+        changes.note(&[Topic::Hosts]);
+        changes.note(&[Topic::Status, Topic::Activity]);
+        assert_eq!(
+            changes.since(first),
+            [Topic::Status, Topic::Hosts, Topic::Activity]
+        );
+        assert_eq!(changes.since(first + 1), [Topic::Status, Topic::Activity]);
+        assert_eq!(changes.since(u64::MAX), Topic::VARIANTS);
+    }
+
+    #[test]
+    fn a_report_that_is_only_younger_changes_nothing() {
+        let old = ClusterStatus::of(&Observations::default());
+        let mut new = old.clone();
+        new.observed_at = Some("2026-01-02T03:04:05Z".to_owned());
+        assert_eq!(Topic::differing(&old, &new), []);
+        new.commit = Some("feed".to_owned());
+        assert_eq!(
+            Topic::differing(&old, &new),
+            [Topic::Status, Topic::Plan, Topic::History]
+        );
+    }
+}

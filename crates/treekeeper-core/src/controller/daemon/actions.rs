@@ -1,0 +1,221 @@
+//! Carries out the actions that only the leader can: they become the operations that the commands run.
+
+use super::process::{CancelOf, LinkOf, Process, Progress, SessionOf};
+use crate::action::{Action, ActionRequest, HealBody, SyncBody};
+use crate::controller::deploy::check_deployed;
+use crate::controller::link::{ClusterClient, Link};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::{Run, Service};
+use crate::controller::store::audit;
+use crate::exchange::{Client, create_own};
+use crate::model::cluster::ClusterReading;
+use crate::model::{ClusterVersion, Revision};
+use crate::operation::{Depth, Failure, Timestamp};
+use crate::reconciler::Bounds;
+use crate::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
+use crate::report::Command;
+use crate::report::audit::AuditEntry;
+use crate::report::conclusion::Conclusion;
+use crate::report::drift::Drift;
+use crate::report::exit::Exit;
+use crate::report::problem::Problem;
+
+use super::drift::Healing;
+use super::{Daemon, Notice};
+
+/// An action that waits for the leader.
+pub(super) struct Queued {
+    pub(super) id: String,
+    pub(super) request: Box<ActionRequest>,
+    /// When it was queued, in milliseconds since 1970 by the server's clock.
+    pub(super) created_ms: i64,
+}
+
+impl Queued {
+    fn entry(&self) -> AuditEntry {
+        let at = Timestamp::from_millisecond(self.created_ms).unwrap_or_default();
+        AuditEntry::of(&self.id, at, &self.request)
+    }
+
+    /// Returns the commit that an earlier leader deployed for it, if that leader died before it recorded the outcome.
+    fn deployed<'a>(&self, cluster: &'a ClusterReading) -> Option<&'a Revision> {
+        let mut outcomes = cluster.state.state()?.outcomes.iter();
+        let done = outcomes.find(|sync| sync.sync_id.starts_with(&self.id) && sync.step == 0);
+        done.map(|sync| &sync.commit)
+    }
+
+    /// Returns whether it would override an ALL STOP that was raised after it was queued.
+    fn overrides_a_later_stop(&self, cluster: &ClusterReading) -> bool {
+        let stopped = cluster
+            .hosts_node
+            .as_ref()
+            .filter(|node| node.version == Ok(ClusterVersion::Stop));
+        self.request.action.overrides().force
+            && stopped.and_then(|node| node.modified_ms) > Some(self.created_ms)
+    }
+}
+
+impl<P: Process> Daemon<P> {
+    /// Carries out the first action, records its outcome, and removes it from the queue.
+    pub(super) async fn run_action(
+        &mut self,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<(), Problem> {
+        let Some(queued) = self.actions.pop_front() else {
+            return Ok(());
+        };
+        let recorded = audit::stored(link.session(), &queued.id).await.ok().flatten();
+        let mut known = recorded.into_iter().chain(self.process.recent_action(&queued.id));
+        if known.all(|entry| entry.is_pending()) {
+            let elected = link.session().id();
+            let ended = self.run_once(&queued, link, cancel).await;
+            let ended = ended.unwrap_or_else(|problem| (&problem).into());
+            let is_cut_off = self.runtime.is_cancelled(cancel)
+                || link.session().is_over()
+                || link.session().id() != elected;
+            if is_cut_off && ended.exit != Exit::Done {
+                // It stays queued for the next leader.
+                return Err(Failure::new(ended.result).into());
+            }
+            self.conclude(link.session(), &queued, &ended).await;
+        }
+        let path = format!("{REQUESTS_PATH}/{}", action_name(&queued.id));
+        link.session().delete(&path).await?;
+        Ok(())
+    }
+
+    /// Records how an action ended, unless another leader has done that meanwhile.
+    pub(super) async fn conclude(&mut self, session: &SessionOf<P>, queued: &Queued, ended: &Conclusion) {
+        let recorded = audit::stored(session, &queued.id).await.ok().flatten();
+        if recorded.is_some_and(|entry| !entry.is_pending()) {
+            return;
+        }
+        let entry = queued.entry().concluded(ended, self.runtime.time());
+        audit::record_or_warn(session, &entry, &format!("action {}", entry.id)).await;
+        self.process.record(Progress::Concluded(&entry));
+        self.process.announce(Notice::Action(Box::new(entry))).await;
+    }
+
+    async fn run_once(
+        &mut self,
+        queued: &Queued,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Conclusion, Problem> {
+        let cluster = link.session().read_cluster(Depth::Permitted).await?;
+        if let Some(commit) = queued.deployed(&cluster) {
+            return Ok(Conclusion {
+                commit: Some(commit.to_string()),
+                ..Conclusion::done(format!("Completed at {commit:.12} by the previous leader."))
+            });
+        }
+        if queued.overrides_a_later_stop(&cluster) {
+            return Err(Problem::stopped_later());
+        }
+        let begins = AuditEntry {
+            result: "begins".to_owned(),
+            ..queued.entry()
+        };
+        self.process.announce(Notice::Action(Box::new(begins))).await;
+        let (request, id) = (&*queued.request, &queued.id[..]);
+        if let Action::Heal(heal) = &request.action {
+            let own = self.service.clone();
+            self.service = own.acting(request, Some(id));
+            let ended = self.heal_now(heal, link, cancel).await;
+            self.service = own;
+            return ended;
+        }
+        let (service, began) = (self.service.clone(), self.now());
+        let is_newest =
+            matches!(request.action, Action::Sync(SyncBody { revision: None, .. })) && !self.is_staged();
+        let perform =
+            async |run: &mut Run<'_, P::Service>| Box::pin(service.run_action(request, id, run)).await;
+        let performed = self.supervise(is_newest, link, cancel, perform).await;
+        let receipt = performed.as_ref().ok().and_then(|(_, receipt)| receipt.as_ref());
+        self.was_aborted &= !receipt.is_some_and(|it| it.outcome.is_success());
+        match receipt {
+            Some(receipt) if !matches!(request.action, Action::Restore(_)) => {
+                self.note_sync(receipt, began, is_newest, cancel).await;
+            }
+            // The reviewed commit may no longer be the newest, and the status is to show the one that is.
+            None if is_newest && !self.was_aborted => self.resolve_newest(cancel).await,
+            _ => {}
+        }
+        Ok(performed?.0)
+    }
+
+    async fn heal_now(
+        &mut self,
+        HealBody { commit, path }: &HealBody,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Conclusion, Problem> {
+        if let Some(reviewed) = commit {
+            check_deployed(reviewed, link.session()).await?;
+        }
+        self.heals(link.session()).await?.forgive(path.as_ref());
+        let bounds = Bounds {
+            held: Vec::new(),
+            within: path.clone(),
+        };
+        let (_, heals) = self.compare(Healing::Requested(bounds), link, cancel).await?;
+        // Of a refused heal and the parts of it that were applied afterwards, the refusal is the outcome.
+        if let Some(receipt) = heals.first() {
+            return Ok(Conclusion::of_receipt(receipt, Command::Sync, "Healed"));
+        }
+        match (self.drift(), path) {
+            (Drift::Unknown(why), _) => Err(Problem::error(format!("nothing was healed: {why}"))),
+            (_, Some(path)) => Ok(Conclusion::done(format!(
+                "Nothing to heal: there is no drift at or below {path}."
+            ))),
+            (_, None) => Ok(Conclusion::done("Nothing to heal: there is no drift.")),
+        }
+    }
+}
+
+/// Queues an action for the leader; returns its end if there is nothing to queue.
+///
+/// # Errors
+/// A queue that is full; NoAuth; a lost session, which leaves the outcome unknown.
+pub async fn queue<C: ClusterClient>(
+    session: &C,
+    request: &ActionRequest,
+    id: &str,
+) -> Result<Option<Conclusion>, Problem> {
+    if session.children(REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
+        return Err(Problem::busy(format!(
+            "the queue is full: {REQUESTS_MAX} actions are waiting for the leader"
+        )));
+    }
+    let is_abort = request.action == Action::Abort;
+    let name = if is_abort {
+        ABORT.to_owned()
+    } else {
+        action_name(id)
+    };
+    let stored = Identified {
+        id: id.to_owned(),
+        request: Box::new(request.clone()),
+    };
+    let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+    match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
+        Ok(false) if is_abort => Ok(Some(Conclusion::done(
+            "Nothing to do: an abort is already queued.",
+        ))),
+        Ok(_) => Ok(None),
+        Err(error) if C::is_unanswered(&error) => Err(Problem::unknown(format!(
+            "{error}; the action may or may not have been queued"
+        ))),
+        Err(error) => Err(Problem::from(error)),
+    }
+}
+
+/// Returns how an abort ended.
+pub fn aborted(was_running: bool) -> Conclusion {
+    Conclusion::done(if was_running {
+        "Aborting the running operation."
+    } else {
+        "Nothing to abort: no operation is running."
+    })
+}

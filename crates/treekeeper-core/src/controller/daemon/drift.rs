@@ -1,0 +1,280 @@
+//! What others change: heard by watches, and compared with the deployed commit.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::process::{CancelOf, LinkOf, Process, WatchesOf};
+use crate::controller::link::{ClusterClient, Link, WatchError, WatchedChanges, Watches};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::{Service, Task};
+use crate::exchange::Client;
+use crate::model::cluster::ClusterReading;
+use crate::model::{OnDrift, ZnodePath};
+use crate::operation::{Depth, Outcome, Receipt};
+use crate::plan::acls::AclChange;
+use crate::plan::{Change, Counts, Plan};
+use crate::reconciler::{self, Bounds, Ending, Event};
+use crate::report::drift::{Compared, Drift, NoDrift};
+use crate::report::ending::{self, ended};
+use crate::report::problem::Problem;
+use crate::report::reply::OutcomeWord;
+use crate::report::status::HEAL_WITHHELD;
+
+use super::{Daemon, Notice};
+
+/// Znodes of a drift that are published by name.
+const DRIFTED_MAX: usize = 1_000;
+/// The part of the time between two rescans after which a comparison is one: they come up to a tenth early.
+const RESCAN_SHARE: f64 = 0.9;
+
+/// Whether a comparison reverts the drift that it finds.
+pub(super) enum Healing {
+    Off,
+    /// Self-healing, which `on_drift = "never-overwrite"` turns off.
+    Automatic(Bounds),
+    Requested(Bounds),
+}
+
+impl<P: Process> Daemon<P> {
+    /// Compares the entire tree with the deployed commit, and reverts changes within `healing`; also returns the heals.
+    pub(super) async fn compare(
+        &mut self,
+        healing: Healing,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<(Ending, Vec<Receipt>), Problem> {
+        // Watches report everything, but this is also for what nobody has thought of.
+        link.rescan(self.schedule.rescan.mul_f64(RESCAN_SHARE));
+        let deployed = match compared(link.session()).await? {
+            Ok(deployed) => deployed,
+            Err(reason) => {
+                self.found(Drift::Unknown(reason)).await;
+                return Ok((Ending::Succeeded, Vec::new()));
+            }
+        };
+        self.compared = Some(deployed.clone());
+        let receipt = self.measure(&deployed, None, link, cancel).await;
+        link.hash_ahead();
+        self.note_roots(&receipt);
+        let (drift, mut heals) = (Drift::measured(&receipt), Vec::new());
+        if drift.is_found() && compared(link.session()).await?.as_ref() != Ok(&deployed) {
+            // Somebody has deployed meanwhile: what was read is of two commits.
+            self.hear(Event::CompareBy(self.now()));
+            return Ok((Ending::Succeeded, heals));
+        }
+        let bounds = self.bounds(healing, &receipt, &drift);
+        self.found(drift.clone()).await;
+        if let Some(bounds) = bounds.filter(|_| drift.is_found()) {
+            heals = self.heal(&bounds, &deployed, &receipt, link, cancel).await?;
+        }
+        if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
+            let left = Drift::measured(&self.measure(&deployed, None, link, cancel).await);
+            self.found(left).await;
+        }
+        Ok((ended(heals.last().unwrap_or(&receipt)), heals))
+    }
+
+    /// Returns where the measured drift may be reverted, and says why if `on_drift` forbids that.
+    fn bounds(&mut self, healing: Healing, measured: &Receipt, drift: &Drift) -> Option<Bounds> {
+        let mode = self.service.on_drift(measured.repository_on_drift);
+        let is_withheld = matches!(healing, Healing::Automatic(_)) && mode == OnDrift::NeverOverwrite;
+        let was_withheld =
+            std::mem::replace(&mut self.known.is_heal_withheld, is_withheld && drift.is_found());
+        if self.known.is_heal_withheld && !was_withheld {
+            self.runtime
+                .warn(&format!("The tree has drifted. {HEAL_WITHHELD}"));
+        }
+        match healing {
+            Healing::Automatic(bounds) | Healing::Requested(bounds) if !is_withheld => Some(bounds),
+            _ => None,
+        }
+    }
+
+    /// Looks at what others have written; only if that matters, the entire tree is compared next.
+    pub(super) async fn glance(
+        &mut self,
+        changes: &WatchedChanges,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Ending {
+        if changes.hosts {
+            self.hear(Event::HostsReported);
+            self.recheck_blockers();
+        }
+        let is_written = !changes.paths.is_empty() && self.reconciler.is_comparing();
+        if changes.everything || (is_written && self.matters(changes, link, cancel).await) {
+            self.hear(Event::CompareBy(self.now()));
+        }
+        Ending::Succeeded
+    }
+
+    /// Looks at the newest commit again if a gate held it, since the cause may be gone.
+    fn recheck_blockers(&mut self) {
+        let is_gated = |look: &ending::Ending| {
+            !look.reasons.is_empty() && matches!(look.outcome, OutcomeWord::Planned | OutcomeWord::Refused)
+        };
+        if self.known.look.as_ref().is_some_and(is_gated) {
+            self.hear(Event::LookBy(self.now()));
+        }
+    }
+
+    /// Returns whether what was written at these paths may differ from the deployed commit; a first drift is published
+    /// at once, at the cost of reading these znodes.
+    async fn matters(
+        &mut self,
+        changes: &WatchedChanges,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> bool {
+        if self.drift().is_found() {
+            return true;
+        }
+        let Some(deployed) = remembered(link.session()).await else {
+            return true;
+        };
+        let receipt = self.measure(&deployed, changes.common(), link, cancel).await;
+        let measured = Drift::measured(&receipt);
+        // Nothing had drifted, so this is all of the drift. One that is healed at once is never published.
+        let is_news = measured.is_found()
+            && matches!(self.drift(), Drift::Known(_))
+            && self.schedule.drift == reconciler::Drift::Report;
+        if is_news && remembered(link.session()).await == Some(deployed) {
+            self.name_drifted(&receipt);
+            self.found(measured.clone()).await;
+            self.known.drift_at = Some(self.time());
+        }
+        measured.is_found() || matches!(measured, Drift::Unknown(NoDrift::Failed(_)))
+    }
+
+    fn name_drifted(&mut self, measured: &Receipt) {
+        if let Some(plan) = &measured.plan {
+            self.drifted = paths(&plan.changes, [&plan.acls.changes, &plan.acls.reported]);
+        }
+    }
+
+    /// Notes which roots of the deployed commit are to be watched besides those that the state names.
+    pub(super) fn note_roots(&mut self, receipt: &Receipt) {
+        if receipt.plan.is_some() {
+            self.unlisted_roots = receipt.unlisted_roots(self.known.state());
+        }
+    }
+
+    /// Notes the drift that a sync has left.
+    pub(super) fn note_deployed(&mut self, plan: &Plan) {
+        self.replica
+            .heals
+            .iter_mut()
+            .for_each(|heals| heals.deployed(plan));
+        self.drifted = paths(&plan.left, [&plan.acls.reported]);
+        if let Some((cluster, _)) = &mut self.known.cluster {
+            cluster.drift = Drift::Known(Counts {
+                acl: plan.acls.reported.len(),
+                ..Counts::of(&plan.left)
+            });
+        }
+    }
+
+    async fn measure(
+        &mut self,
+        deployed: &Compared,
+        within: Option<ZnodePath>,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Receipt {
+        let is_whole = within.is_none();
+        let receipt = self.drive(Task::Compare(deployed, within), link, cancel).await;
+        if is_whole {
+            self.name_drifted(&receipt);
+        }
+        receipt
+    }
+
+    /// Reports a drift that is another than before.
+    pub(super) async fn found(&mut self, drift: Drift) {
+        if drift != self.drift() {
+            self.process.announce(Notice::Compared(drift.clone())).await;
+            if let Some((cluster, _)) = &mut self.known.cluster {
+                cluster.drift = drift.clone();
+            }
+            self.recheck_blockers();
+        }
+        if !drift.is_found() {
+            self.known.contested.clear();
+            self.known.heal_failure = None;
+        }
+    }
+
+    /// Returns what is known of the drift.
+    pub(super) fn drift(&self) -> Drift {
+        let known = self.known.cluster.as_ref();
+        known.map_or(Drift::Unknown(NoDrift::NotCompared), |(cluster, _)| {
+            cluster.drift.clone()
+        })
+    }
+
+    /// Watches the managed tree and the hosts on this session; without watches, rescans must do.
+    pub(super) async fn watch(&mut self, link: &LinkOf<P>, cluster: &ClusterReading) {
+        let session = link.session();
+        let state = cluster.state.state();
+        let roots: BTreeSet<ZnodePath> = state
+            .iter()
+            .flat_map(|state| &*state.roots)
+            .chain(&self.unlisted_roots)
+            .map(|root| ZnodePath::root().join(root))
+            .collect();
+        let is_watched = |watching: &WatchesOf<P>| watching.is_of(session.id(), &roots);
+        if self.watching.as_deref().is_some_and(is_watched) {
+            return;
+        }
+        let was_watching = self.watching.take().is_some();
+        match link
+            .watch(cluster.hosts_path.path(), roots, &self.controls.aborts)
+            .await
+        {
+            Ok(watching) => {
+                self.watching = Some(Arc::new(watching));
+                self.hear(Event::Called);
+            }
+            Err(WatchError::Unsupported(lack)) => {
+                if self.unwatched_session.replace(session.id()) != Some(session.id()) {
+                    self.runtime
+                        .warn(&format!("{lack}, so drift is detected only at each rescan"));
+                }
+            }
+            Err(WatchError::Failed) => {}
+        }
+        if was_watching || self.watching.is_some() {
+            // What the old watches had reported is gone, and what happened before the new ones was not watched.
+            let now = self.now();
+            self.hear(Event::CompareBy(now));
+        }
+    }
+}
+
+/// Returns the znodes of a drift that are published by name.
+fn paths<const N: usize>(changes: &[Change], acls: [&Vec<AclChange>; N]) -> Arc<[ZnodePath]> {
+    let acls = acls.into_iter().flatten().map(|change| &change.path);
+    changes
+        .iter()
+        .map(Change::path)
+        .chain(acls)
+        .take(DRIFTED_MAX)
+        .cloned()
+        .collect()
+}
+
+/// Returns the deployed commit as the watch cache has it, or why there is none to compare with.
+///
+/// A deployment writes the state before the tree, so it is reported here no later than any of its changes is read.
+async fn compared<C: ClusterClient>(session: &C) -> Result<Result<Compared, NoDrift>, C::Error> {
+    let cluster = match session.read_cluster(Depth::Versions).await {
+        Err(error) if C::is_denied(&error) => session.read_cluster(Depth::Permitted).await?,
+        read => read?,
+    };
+    Ok(Compared::of(&cluster))
+}
+
+/// Returns that commit if there is one; whatever is wrong, the comparison that follows reports it.
+async fn remembered(session: &impl ClusterClient) -> Option<Compared> {
+    compared(session).await.ok()?.ok()
+}

@@ -1,0 +1,233 @@
+//! A cluster's part in its fleet: which commit it looks at, and what it tells the other clusters.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::process::Process;
+use crate::code::Code;
+use crate::controller::membership::Membership;
+use crate::controller::request::SyncRequest;
+use crate::controller::runtime::Runtime;
+use crate::controller::signal::Receiver;
+use crate::controller::source::{Fetched, Source};
+use crate::exchange::agent::first;
+use crate::model::Revision;
+use crate::model::pauses::Hold;
+use crate::operation::Timestamp;
+use crate::promotion::{Aim, Outlook, Trouble};
+use crate::reconciler::{Event, Role, Syncing};
+
+use super::{Daemon, Notice};
+
+/// Reasons against a sync that the fleet's view shows in another way, or that pass by themselves.
+const NOT_BLOCKING: [Code; 6] = [
+    Code::PROMOTION,
+    Code::FAILED_COMMIT,
+    Code::STOPPED,
+    Code::PINNED,
+    Code::NOT_CONVERGED,
+    Code::LOCK_HELD,
+];
+
+/// A cluster's view of its source and its stage.
+pub(super) struct Following {
+    membership: Membership,
+    source: Arc<Source>,
+    fetched: Receiver<Fetched>,
+    aims: Receiver<Option<BTreeMap<String, Outlook>>>,
+    /// The aim that caused the last look.
+    aim: Option<Aim>,
+    /// Whether a look was skipped, and is due after the next news.
+    is_deferred: bool,
+    /// A deployed commit that the branch lacked, and the number of the fetch that was requested for it.
+    sought: Option<(Revision, u64)>,
+}
+
+impl Following {
+    pub(super) fn of(membership: Option<&Membership>) -> Option<Following> {
+        let membership = membership?.clone();
+        let source = membership.source.clone()?;
+        let mut fetched = source.subscribe();
+        fetched.mark_changed();
+        Some(Following {
+            fetched,
+            aims: membership.promoter.aims(),
+            membership,
+            source,
+            aim: None,
+            is_deferred: false,
+            sought: None,
+        })
+    }
+
+    /// Waits for a fetch or a decision.
+    pub(super) async fn news(following: Option<&Following>) {
+        let Some(Following { fetched, aims, .. }) = following else {
+            return std::future::pending().await;
+        };
+        first(fetched.changed(), aims.changed()).await;
+    }
+
+    /// Returns whether the branch is recent enough to know the cluster's commit, which another process may have fetched.
+    fn knows(&mut self, current: Option<&Revision>) -> bool {
+        let fetched = self.fetched.get();
+        let unknown = current.filter(|current| fetched.branch.age(current).is_none());
+        match (unknown, &self.sought) {
+            _ if fetched.branch.tip().is_none() => false,
+            (None, _) => true,
+            (Some(unknown), Some((sought, number))) if unknown == sought => fetched.answered >= *number,
+            (Some(unknown), _) => {
+                self.sought = Some((unknown.clone(), self.source.request()));
+                false
+            }
+        }
+    }
+
+    /// Returns the commit that the cluster looks at by itself.
+    fn automatic_aim(&self, now: Timestamp) -> Option<Aim> {
+        let Membership {
+            name,
+            promoter,
+            stage,
+            ..
+        } = &self.membership;
+        if stage.is_none() {
+            return self
+                .fetched
+                .get()
+                .branch
+                .tip()
+                .cloned()
+                .map(|commit| Aim { commit, wait: None });
+        }
+        let facts = Some(promoter.facts()).filter(|_| !promoter.is_starting())?;
+        let member = facts.member(name)?;
+        let aim = facts.decide(member.stage?, now).aims.remove(name);
+        aim.or_else(|| facts.aim_of_sync(member, member.current(), now))
+    }
+}
+
+impl<P: Process> Daemon<P> {
+    /// Takes the news of the source and of the stage, and asks for a look if they concern this cluster.
+    pub(super) async fn follow_news(&mut self) {
+        let newest = self.known.newest.as_ref().map(|newest| &newest.commit[..]);
+        let is_at_newest = newest.is_some() && newest == self.current().map(Revision::as_str);
+        let Some(following) = &mut self.following else {
+            return;
+        };
+        let is_fetched = following.fetched.has_changed();
+        if !is_fetched && !following.aims.has_changed() {
+            return;
+        }
+        let fetched = following.fetched.take().clone();
+        let in_stage = following
+            .aims
+            .take()
+            .as_ref()
+            .and_then(|aims| aims.get(&following.membership.name).cloned())
+            .unwrap_or_default();
+        let before = self.known.held_back.clone();
+        self.known.note_outlook(&in_stage);
+        let aim = if following.membership.stage.is_some() {
+            in_stage.next
+        } else {
+            following.automatic_aim(self.runtime.time())
+        };
+        // An aim that has just been reached needs no further look.
+        let is_reached = aim.is_none() && is_at_newest;
+        let is_other = std::mem::replace(&mut following.aim, aim) != following.aim && !is_reached;
+        let withheld = following
+            .aim
+            .clone()
+            .filter(|_| is_other)
+            .and_then(|aim| Some((aim.commit, aim.wait?)));
+        if std::mem::take(&mut following.is_deferred) || is_other {
+            self.hear(Event::LookBy(self.now()));
+        }
+        if let Some((commit, wait)) = withheld {
+            self.process.announce(Notice::Withheld(commit, wait)).await;
+        }
+        if is_fetched {
+            if fetched.failure.is_none() && fetched.branch.tip().is_some() {
+                self.hear(Event::GitAnswered);
+            }
+            self.known.fetched_at = fetched.at;
+            self.known.git_failure = fetched.failure.map(|(since, failure)| (since, failure.message));
+            self.known.behind = self.behind_source();
+        }
+        if is_fetched || self.known.held_back != before {
+            self.publish();
+        }
+    }
+
+    /// Asks for a fetch, for a webhook that this or another replica has received.
+    pub(super) fn fetch_soon(&mut self) {
+        match &self.following {
+            Some(following) => drop(following.source.request()),
+            None => self.hear(Event::Hook),
+        }
+    }
+
+    /// Returns how many commits the cluster is behind its source.
+    pub(super) fn behind_source(&self) -> Option<usize> {
+        self.following.as_ref()?.fetched.get().branch.age(self.current()?)
+    }
+
+    /// Returns the request of an automatic look; `None` if it has to wait for the source or the stage.
+    pub(super) fn automatic_request(&mut self) -> Option<SyncRequest> {
+        let current = self.current().cloned();
+        let mut request = SyncRequest {
+            is_of_leader: self.reconciler.role() == Some(Role::Leader),
+            ..SyncRequest::default()
+        };
+        if let Some(following) = &mut self.following {
+            request.aim = following
+                .knows(current.as_ref())
+                .then(|| following.automatic_aim(self.runtime.time()))
+                .flatten();
+            following.is_deferred = request.aim.is_none();
+            request.aim.as_ref()?;
+        }
+        Some(request)
+    }
+
+    /// Tells the other clusters how this one is.
+    pub(super) fn report_standing(&self) {
+        let (Some(membership), known) = (&self.membership, &self.known) else {
+            return;
+        };
+        let Some(mut standing) = known.away.clone().map(Err).or_else(|| self.standing.clone()) else {
+            return;
+        };
+        if let Ok(standing) = &mut standing {
+            let current = standing.ledger.current.as_ref().map(Revision::as_str);
+            let is_behind = known
+                .newest
+                .as_ref()
+                .is_some_and(|newest| Some(&newest.commit[..]) != current);
+            let is_blocking = |code: &Code| !NOT_BLOCKING.contains(code);
+            let obstacle = known
+                .obstacle()
+                .filter(|look| is_behind && look.codes.iter().any(is_blocking));
+            // The reason of the stage comes first, if there is one.
+            let reason = obstacle.and_then(|look| {
+                look.reasons
+                    .get(usize::from(look.codes.contains(&Code::PROMOTION)))
+            });
+            standing.hinder(reason.map(|reason| (Trouble::Blocked, reason.clone())));
+            let is_paused = known.pauses.iter().any(|it| matches!(it.hold, Hold::Sync { .. }));
+            standing.hinder(is_paused.then(|| (Trouble::Paused, "automatic syncs are paused".to_owned())));
+            let is_manual = is_behind && self.schedule.syncing == Syncing::Manual;
+            standing.hinder(is_manual.then(|| (Trouble::Paused, "syncs are manual".to_owned())));
+        }
+        membership.promoter.report(&membership.name, standing);
+    }
+
+    pub(super) fn is_staged(&self) -> bool {
+        self.membership.as_ref().is_some_and(|it| it.stage.is_some())
+    }
+
+    fn current(&self) -> Option<&Revision> {
+        self.standing.as_ref()?.as_ref().ok()?.ledger.current.as_ref()
+    }
+}

@@ -1,0 +1,134 @@
+//! Reverts drift to the deployed commit, and counts the heals across leaders.
+
+use std::collections::BTreeSet;
+
+use super::process::{CancelOf, LinkOf, Process, Progress, SessionOf};
+use crate::code::Code;
+use crate::controller::link::{ClusterClient, Link};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Task;
+use crate::exchange::Replica;
+use crate::model::printable;
+use crate::operation::{Denial, Outcome, Receipt, Right};
+use crate::plan::{Change, Mark, Plan};
+use crate::reconciler::{Bounds, Event, Heals};
+use crate::report::drift::Compared;
+use crate::report::ending;
+use crate::report::problem::Problem;
+
+use super::{Daemon, Notice};
+
+/// Attempts of one heal, each without the changes that the one before was refused or denied for.
+const ATTEMPTS_MAX: usize = 4;
+
+impl<P: Process> Daemon<P> {
+    /// Reverts what is due of the changes in `measured`; returns the receipt of each attempt.
+    pub(super) async fn heal(
+        &mut self,
+        bounds: &Bounds,
+        deployed: &Compared,
+        measured: &Receipt,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Vec<Receipt>, Problem> {
+        let Some(plan) = &measured.plan else {
+            return Ok(Vec::new());
+        };
+        let now = self.now();
+        let heals = self.heals(link.session()).await?;
+        let verdict = heals.judge(plan, &deployed.revision, bounds, now);
+        if let Some(at) = verdict.again_at {
+            self.hear(Event::CompareBy(at));
+        }
+        let contested = verdict
+            .contested
+            .iter()
+            .map(|path| printable(path.as_str()).into_owned());
+        let contested: Vec<String> = contested.collect();
+        if self.known.contested != contested {
+            self.known.contested.clone_from(&contested);
+            self.process.announce(Notice::Contested(contested)).await;
+        }
+        self.known.heal_failure = None;
+        let (mut marks, mut receipts) = (verdict.healing, Vec::new());
+        while !marks.is_empty() && receipts.len() < ATTEMPTS_MAX {
+            let receipt = self.revert(marks.clone(), deployed, link, cancel).await?;
+            if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
+                let ending = ending::Ending::of(&receipt);
+                self.known.heal_failure = ending.reasons.into_iter().next();
+            }
+            // Changes that are refused must not hold up the others.
+            let rest = &marks & &unaffected(plan, &receipt, link.session()).await?;
+            receipts.push(receipt);
+            if rest.len() == marks.len() {
+                break;
+            }
+            marks = rest;
+        }
+        Ok(receipts)
+    }
+
+    async fn revert(
+        &mut self,
+        marks: BTreeSet<Mark>,
+        deployed: &Compared,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Receipt, Problem> {
+        let now = self.now();
+        let mut heals = self.heals(link.session()).await?.clone();
+        heals.healed(marks.clone(), now);
+        Replica::keep_heals(link.session(), &heals, now, self.runtime.time()).await?;
+        let receipt = self.drive(Task::Heal(deployed, marks), link, cancel).await;
+        if receipt.transactions > 0 {
+            // Also what was sent without an answer may have reverted them.
+            self.replica.heals = Some(heals);
+        }
+        self.process
+            .record(Progress::Healed(&receipt, self.now().saturating_sub(now)));
+        self.process
+            .announce(Notice::Healed(Box::new(receipt.clone())))
+            .await;
+        Ok(receipt)
+    }
+
+    /// Returns what was healed within the last hour, also by the leader before.
+    pub(super) async fn heals(&mut self, session: &SessionOf<P>) -> Result<&mut Heals, Problem> {
+        let now = self.now();
+        Ok(self.replica.heals(session, now, self.runtime.time()).await?)
+    }
+}
+
+/// Returns the changes of `plan` that are worth another attempt after one that ended with `receipt`.
+async fn unaffected(
+    plan: &Plan,
+    receipt: &Receipt,
+    session: &impl ClusterClient,
+) -> Result<BTreeSet<Mark>, Problem> {
+    let changes = plan.changes.iter();
+    Ok(match &receipt.outcome {
+        // The delete budget and protections refuse only deletions.
+        Outcome::Refused(_) => changes
+            .filter(|change| change.data().is_some())
+            .map(Change::mark)
+            .collect(),
+        Outcome::Failed(failure) if failure.code == Some(Code::DENIED) => {
+            let denied = session.denials(receipt.plan.as_deref().unwrap_or(plan)).await?;
+            let is_allowed = |change: &&Change| !denied.iter().any(|denial| prevents(denial, change));
+            changes.filter(is_allowed).map(Change::mark).collect()
+        }
+        _ => BTreeSet::new(),
+    })
+}
+
+fn prevents(denial: &Denial, change: &Change) -> bool {
+    let (path, at) = (change.path(), &denial.path);
+    match (denial.right, change) {
+        (Right::Set, Change::Set { .. }) => path == at,
+        (Right::CreateIn, Change::Create { .. }) => path.is_within(at),
+        // A znode cannot go while one below it stays.
+        (Right::DeleteIn, Change::Delete { .. }) => path.is_within(at) || at.is_within(path),
+        (Right::Read | Right::Write, _) => path.is_within(at),
+        _ => false,
+    }
+}

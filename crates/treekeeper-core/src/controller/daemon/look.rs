@@ -1,0 +1,234 @@
+//! Runs operations on the daemon's session, and remembers what they show of the newest commit and of git.
+
+use std::future::pending;
+use std::time::Duration;
+
+use super::process::{CancelOf, LinkOf, Process, Progress};
+use crate::controller::deploy;
+use crate::controller::operate::operate;
+use crate::controller::runtime::Runtime;
+use crate::controller::service::{Run, Service, Task};
+use crate::controller::signal::{Receiver, Signal};
+use crate::exchange::agent::first;
+use crate::model::Revision;
+use crate::model::cluster::ClusterReading;
+use crate::operation::{self, Mode, Outcome, Receipt};
+use crate::reconciler::{Ending, Event, Moment};
+use crate::report::ending;
+use crate::report::problem::Problem;
+use futures_util::{FutureExt, StreamExt};
+
+use super::{Daemon, HEARTBEAT, Notice, observer};
+
+/// How soon a look is repeated that found the lock held: no watch reports its release.
+const LOCK_RETRY: Duration = Duration::from_secs(5);
+
+impl<P: Process> Daemon<P> {
+    /// Looks at the newest commit that the cluster may have, and deploys it unless it is only to be planned.
+    pub(super) async fn look_at_newest(
+        &mut self,
+        mode: Mode,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Ending, Problem> {
+        let Some(request) = self.automatic_request() else {
+            return Ok(if self.known.git_failure.is_some() {
+                Ending::Failed
+            } else {
+                Ending::Succeeded
+            });
+        };
+        let (service, aim, began) = (self.service.clone(), request.aim.clone(), self.now());
+        let mode = if aim.as_ref().is_some_and(|aim| aim.wait.is_some()) {
+            Mode::Plan
+        } else {
+            mode
+        };
+        let sync =
+            async |run: &mut Run<'_, P::Service>| Box::pin(deploy::sync(&service, request, mode, run)).await;
+        let receipt = self.supervise(aim.is_none(), link, cancel, sync).await?;
+        self.was_aborted &= !receipt.outcome.is_success();
+        self.note_sync(&receipt, began, aim.is_none(), cancel).await;
+        if let Some(aim) = aim {
+            // ALL STOP ends a sync before it resolves its commit.
+            self.known.note_newest(aim.commit.as_str(), &self.time());
+            self.note_ending(&receipt);
+        }
+        Ok(ending::ended(&receipt))
+    }
+
+    /// Notes how a sync or a rollback has ended; with `is_newest`, it has asked git for the newest commit itself.
+    pub(super) async fn note_sync(
+        &mut self,
+        receipt: &Receipt,
+        began: Moment,
+        is_newest: bool,
+        cancel: &CancelOf<P>,
+    ) {
+        if let Some(plan) = receipt.synced_plan() {
+            // What was deployed just now was read back.
+            self.note_deployed(plan);
+            self.synced.clone_from(&receipt.revision);
+            self.note_roots(receipt);
+        }
+        self.process
+            .record(Progress::Looked(receipt, self.now().saturating_sub(began)));
+        self.process
+            .announce(Notice::Looked(Box::new(receipt.clone())))
+            .await;
+        if is_newest {
+            self.note_look(receipt, cancel).await;
+        }
+    }
+
+    async fn note_look(&mut self, receipt: &Receipt, cancel: &CancelOf<P>) {
+        let look = ending::Ending::of(receipt);
+        let is_refused = look.needs_another_commit || matches!(receipt.outcome, Outcome::Refused(_));
+        if receipt.revision.is_some() {
+            self.git_answered();
+        } else if is_refused {
+            // ALL STOP ends a sync before it fetches, and the status is to show a fix that was pushed.
+            self.resolve_newest(cancel).await;
+        } else if P::Service::has_git_failed(receipt) {
+            self.git_failed(&look.reasons.concat());
+        }
+        self.note_ending(receipt);
+    }
+
+    fn note_ending(&mut self, receipt: &Receipt) {
+        if matches!(receipt.outcome, Outcome::LockHeld(_)) {
+            self.hear(Event::LookBy(self.now() + LOCK_RETRY));
+        }
+        self.known.note_look(ending::Ending::of(receipt), &self.time());
+    }
+
+    /// Asks git for the newest commit; an operator may abort that.
+    pub(super) async fn resolve_newest(&mut self, cancel: &CancelOf<P>) {
+        let (cancel, aborts) = (&self.runtime.child(cancel), self.controls.aborts.subscribe());
+        let resolved = first(
+            self.service.resolve(None, cancel),
+            self.cancel_on(&aborts, cancel),
+        )
+        .await;
+        self.was_aborted |= aborts.has_changed();
+        match &resolved {
+            _ if self.runtime.is_cancelled(cancel) => {}
+            Ok(newest) => {
+                self.known.note_newest(newest.as_str(), &self.time());
+                self.git_answered();
+            }
+            Err(problem) => self.git_failed(problem.message()),
+        }
+    }
+
+    fn git_answered(&mut self) {
+        self.known.git_failure = None;
+        self.hear(Event::GitAnswered);
+    }
+
+    fn git_failed(&mut self, why: &str) {
+        let since = self
+            .known
+            .git_failure
+            .take()
+            .map_or_else(|| self.time(), |(since, _)| since);
+        self.known.git_failure = Some((since, why.to_owned()));
+    }
+
+    /// Returns how many commits the deployed one is behind the newest, as git said last.
+    pub(super) async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
+        let target = self.known.newest.as_ref().map(|newest| newest.commit.clone());
+        if target.is_some() && target == cluster.deployed().map(|deployed| deployed.to_string()) {
+            return Some(0);
+        }
+        self.service.behind(cluster).await
+    }
+
+    /// Runs a comparison or a heal.
+    pub(super) async fn drive(
+        &mut self,
+        task: Task<'_>,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Receipt {
+        let service = self.service.clone();
+        let operate = async |run: &mut Run<'_, P::Service>| operate(&service, task, run).await;
+        let receipt = self.supervise(false, link, cancel, operate).await;
+        self.was_aborted &= !receipt.outcome.is_success();
+        receipt
+    }
+
+    /// Runs work of the service and passes on its log lines; an operator may abort it. With `is_newest`, slow work
+    /// publishes the commit that it has fetched before it ends.
+    pub(super) async fn supervise<T>(
+        &mut self,
+        is_newest: bool,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+        work: impl AsyncFnOnce(&mut Run<'_, P::Service>) -> T,
+    ) -> T {
+        let (cancel, aborts) = (&self.runtime.child(cancel), self.controls.aborts.subscribe());
+        let ((updates, mut events), fetched) = (P::Service::updates(), Signal::new(None));
+        let mut run = Run {
+            link,
+            updates: &updates,
+            cancel,
+        };
+        let logging = async {
+            while let Some(event) = events.next().await {
+                if is_newest && let operation::Event::VcsVersion(revision) = &event {
+                    fetched.set(Some(revision.clone()));
+                }
+                self.pass_on(event).await;
+            }
+            pending().await
+        };
+        let beside = first(
+            self.cancel_on(&aborts, cancel),
+            first(self.beat(), self.publish_fetched(&fetched)),
+        );
+        let done = first(logging, first(Box::pin(work(&mut run)), beside)).await;
+        while let Some(Some(event)) = events.next().now_or_never() {
+            self.pass_on(event).await;
+        }
+        self.was_aborted = aborts.has_changed();
+        done
+    }
+
+    /// Cancels a token at an abort; it never returns.
+    async fn cancel_on<T>(&self, aborts: &Receiver<()>, cancel: &CancelOf<P>) -> T {
+        aborts.changed().await;
+        self.runtime.cancel(cancel);
+        pending().await
+    }
+
+    /// Shows that the daemon is alive; it never returns.
+    async fn beat<T>(&self) -> T {
+        loop {
+            self.process.record(Progress::Heartbeat);
+            self.runtime.sleep(HEARTBEAT).await;
+        }
+    }
+
+    /// Publishes each commit that slow work has fetched; it never returns.
+    async fn publish_fetched<T>(&self, fetched: &Signal<Option<Revision>>) -> T {
+        let mut fetched = fetched.subscribe();
+        self.runtime.sleep(observer::PAUSE).await;
+        loop {
+            let commit = fetched.take().clone();
+            if let Some(commit) = commit {
+                let edition = self.board.known().1;
+                self.board
+                    .amend(edition, |known| known.note_fetched(commit.as_str(), &self.time()));
+            }
+            fetched.changed().await;
+        }
+    }
+
+    async fn pass_on(&self, event: operation::Event) {
+        if let operation::Event::VcsVersion(revision) = &event {
+            self.process.record(Progress::Found(revision));
+        }
+        self.process.announce(Notice::Log(event)).await;
+    }
+}

@@ -1,0 +1,295 @@
+//! The daemon of one cluster: deploys the branch, compares the tree with it, and publishes the status.
+//!
+//! The reconciler decides what comes next; this performs it, one thing at a time, on one session. The health watch, the work
+//! for the cluster's stage and the observer run beside it.
+
+mod actions;
+mod board;
+mod drift;
+mod following;
+mod heal;
+mod look;
+mod notice;
+mod observer;
+mod process;
+mod replicas;
+mod stage;
+mod verdicts;
+mod watcher;
+mod work;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join3;
+
+use self::actions::Queued;
+use self::board::Board;
+use self::following::Following;
+use self::process::{CancelOf, LinkOf, RuntimeOf, WatchesOf};
+use self::stage::StageTask;
+use self::watcher::Watcher;
+use super::link::{Link, Watches};
+use super::membership::Membership;
+use super::runtime::Runtime;
+use super::service::{Service, ServiceRules};
+use super::signal::{Receiver, Signal};
+use crate::exchange::Replica;
+use crate::exchange::agent::first;
+use crate::model::{Revision, ZnodePath, utc};
+use crate::promotion::Standing;
+use crate::reconciler::{Event, Moment, Reconciler, Schedule, Step, Work};
+use crate::report::drift::Compared;
+use crate::report::status::Observations;
+
+pub use actions::{aborted, queue};
+pub use notice::Notice;
+pub use observer::{Observer, ObserverTask};
+pub use process::{Controls, Process, Progress, Settings};
+
+/// How often the daemon shows that it is alive, also while it waits or works.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+/// How often the cluster is read where the servers have no watches that could report something.
+const UNWATCHED_PAUSE: Duration = Duration::from_secs(5);
+
+/// The daemon of one cluster.
+pub struct Daemon<P: Process> {
+    process: P,
+    runtime: RuntimeOf<P>,
+    service: P::Service,
+    rules: ServiceRules,
+    schedule: Schedule,
+    membership: Option<Membership>,
+    controls: Controls<P::Service>,
+    settings: Receiver<Settings<P::Service>>,
+    hooks: Receiver<()>,
+    reconciler: Reconciler,
+    started: Moment,
+    board: Arc<Board<P>>,
+    /// The session, while there is one.
+    link: Option<LinkOf<P>>,
+    known: Observations,
+    /// A time up to which the running work has accounted for every write to the tree; RFC 3339.
+    accounted_at: Option<String>,
+    /// The commit that the known drift is measured against.
+    compared: Option<Compared>,
+    /// The commit that the running work has deployed.
+    synced: Option<Revision>,
+    /// Its roots that the state does not list.
+    unlisted_roots: Vec<String>,
+    replica: Replica,
+    /// The first znodes of the drift that was measured last.
+    drifted: Arc<[ZnodePath]>,
+    /// What waits for the leader, which this replica is.
+    actions: VecDeque<Queued>,
+    /// Whether an operator has ended the last operation.
+    was_aborted: bool,
+    /// What reports changes of others, where the servers can.
+    watching: Option<Arc<WatchesOf<P>>>,
+    /// The last session whose servers refused persistent watches: the warning is given once for each.
+    unwatched_session: Option<i64>,
+    is_watch_due: Signal<bool>,
+    following: Option<Following>,
+    /// The cluster with its verdicts as it was read last, or why those cannot be read.
+    standing: Option<Result<Standing, String>>,
+}
+
+/// The reason why a wait has ended.
+enum Woken<L> {
+    /// The time is over, or the loop itself looks at what has changed.
+    Plainly,
+    ByWatches(Event),
+    ByLoan(L),
+}
+
+impl<P: Process> Daemon<P> {
+    /// Returns a daemon that has not started.
+    pub fn new(process: P, controls: Controls<P::Service>) -> Daemon<P> {
+        let mut settings = controls.settings.subscribe();
+        let Settings {
+            service,
+            schedule,
+            membership,
+        } = settings.take().clone();
+        let runtime = service.runtime().clone();
+        Daemon {
+            rules: service.rules(),
+            service: service.remembering(),
+            schedule,
+            following: Following::of(membership.as_ref()),
+            membership,
+            settings,
+            hooks: controls.hooks.subscribe(),
+            controls,
+            reconciler: Reconciler::new(schedule, runtime.random(), Moment::ZERO),
+            started: runtime.now(),
+            runtime,
+            board: Arc::new(Board::new(process.clone())),
+            process,
+            link: None,
+            known: Observations::default(),
+            accounted_at: None,
+            compared: None,
+            synced: None,
+            unlisted_roots: Vec::new(),
+            replica: Replica::default(),
+            drifted: Arc::default(),
+            actions: VecDeque::new(),
+            was_aborted: false,
+            watching: None,
+            unwatched_session: None,
+            is_watch_due: Signal::default(),
+            standing: None,
+        }
+    }
+
+    /// Runs until `cancel` is cancelled; then finishes the transaction in flight and returns the lock and the session.
+    pub async fn run(self, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
+        let watcher = Watcher {
+            process: self.process.clone(),
+            settings: self.controls.settings.clone(),
+            is_due: self.is_watch_due.subscribe(),
+        };
+        let stage = StageTask {
+            settings: self.controls.settings.clone(),
+            board: Arc::clone(&self.board),
+        };
+        let runtime = self.runtime.clone();
+        let (main, watcher) = (
+            Box::pin(self.reconcile(observers, cancel)),
+            Box::pin(watcher.run(cancel)),
+        );
+        join3(main, watcher, runtime.until_cancelled(cancel, stage.run())).await;
+    }
+
+    async fn reconcile(mut self, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
+        while !self.runtime.is_cancelled(cancel) {
+            match self.reconciler.next(self.now()) {
+                Step::Wait { until } => self.wait(until, cancel).await,
+                Step::Begin(work) => self.work(work, observers, cancel).await,
+            }
+            if self.settings.has_changed() {
+                self.reconfigure().await;
+            }
+            self.follow_news().await;
+            // Coalesce webhooks that arrived during the work.
+            if self.hooks.has_changed() {
+                drop(self.hooks.take());
+                self.process.record(Progress::Hooked);
+                self.hear(Event::Hook);
+            }
+        }
+        if let Some(link) = self.link.take() {
+            link.close().await;
+        }
+    }
+
+    async fn work(&mut self, work: Work, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
+        self.process.record(Progress::Began(work));
+        let ending = if work == Work::Join {
+            Box::pin(self.perform(work, cancel)).await
+        } else {
+            observers
+                .beside(self.observer(work), Box::pin(self.perform(work, cancel)))
+                .await
+        };
+        self.adopt_observed().await;
+        let now = self.now();
+        self.reconciler.ended(work, ending, now);
+        self.known.is_stalled = self.reconciler.is_stalled(now);
+        self.known.is_unverified = self.reconciler.is_unverified();
+        if let Some(at) = self.accounted_at.take().filter(|_| !self.known.is_unverified) {
+            self.known.drift_at = Some(at).filter(|_| self.reconciler.is_comparing());
+        }
+        self.process.record(Progress::Ended(work, ending));
+        self.publish();
+    }
+
+    async fn wait(&mut self, until: Moment, cancel: &CancelOf<P>) {
+        let time = until.saturating_sub(self.now());
+        self.process
+            .record(Progress::Waiting(time, self.reconciler.role()));
+        let plainly = async {
+            let controls = first(self.hooks.changed(), self.settings.changed());
+            let ended = first(
+                self.runtime.cancelled(cancel),
+                self.runtime.sleep(time.min(HEARTBEAT)),
+            );
+            first(ended, first(controls, Following::news(self.following.as_ref()))).await;
+            Woken::Plainly
+        };
+        let by_watches = async { Woken::ByWatches(self.news().await) };
+        let by_loan = async { Woken::ByLoan(self.process.next_loan().await) };
+        match first(by_watches, first(plainly, by_loan)).await {
+            Woken::Plainly => {}
+            Woken::ByWatches(event) => self.hear(event),
+            Woken::ByLoan(loan) => {
+                if let Some(link) = &mut self.link {
+                    self.runtime
+                        .until_cancelled(cancel, self.process.lend(link, loan))
+                        .await;
+                }
+            }
+        }
+        if self.watching.as_deref().is_some_and(Watches::is_interrupted) && self.known.away.is_none() {
+            // The next reading waits for the connection, and ends this.
+            self.known.away = Some(observer::DISCONNECTED.to_owned());
+            self.publish();
+            self.hear(Event::Called);
+        }
+        self.process.record(Progress::Heartbeat);
+    }
+
+    /// Waits for news of what others write; without watches it is always time to read.
+    async fn news(&self) -> Event {
+        let Some(watching) = &self.watching else {
+            self.runtime.sleep(UNWATCHED_PAUSE).await;
+            return Event::Called;
+        };
+        watching.news().await;
+        if watching.peek().called {
+            Event::Called
+        } else {
+            Event::Written
+        }
+    }
+
+    /// Takes other settings. A session that would be opened in another way is another session.
+    async fn reconfigure(&mut self) {
+        let new = self.settings.take().clone();
+        let is_other = !new.service.has_same_connection(&self.service);
+        if let Some(link) = self.link.take_if(|_| is_other) {
+            link.close().await;
+            self.hear(Event::Disconnected);
+        }
+        // What was read under other settings may mean something else.
+        self.link = self.link.take().map(Link::remembering);
+        (self.rules, self.service) = (new.service.rules(), new.service.remembering());
+        self.following = Following::of(new.membership.as_ref());
+        (self.schedule, self.membership) = (new.schedule, new.membership);
+        self.hear(Event::Called);
+        self.hear(Event::Rescheduled(new.schedule));
+    }
+
+    fn hear(&mut self, event: Event) {
+        let now = self.now();
+        self.reconciler.hear(event, now);
+    }
+
+    /// Publishes what is known.
+    fn publish(&self) {
+        self.board.publish(&self.known, &self.drifted);
+        self.report_standing();
+        self.process.record(Progress::Heartbeat);
+    }
+
+    fn now(&self) -> Moment {
+        self.runtime.since(self.started)
+    }
+
+    /// Returns the time of day, RFC 3339.
+    fn time(&self) -> String {
+        utc(self.runtime.time())
+    }
+}

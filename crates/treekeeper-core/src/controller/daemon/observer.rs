@@ -1,0 +1,275 @@
+//! Keeps the status true while the daemon waits for git, a hook or a long sync.
+//!
+//! It only reads, on sessions of its own, and only once a watch has reported something: work that ends within
+//! half a second, and a quiet cluster, cost nothing.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join3};
+
+use super::process::{CancelOf, LinkOf, Process, RuntimeOf, WatchesOf};
+use crate::controller::link::{Link, WatchedChanges, Watches};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::{Run, Service, Task};
+use crate::controller::store::status;
+use crate::exchange::agent::first;
+use crate::model::utc;
+use crate::reconciler::Work;
+use crate::report::drift::{Drift, NoDrift};
+use crate::report::problem::Problem;
+use crate::report::reading::ReadingReport;
+use crate::report::status::{Busy, Observations};
+
+use super::board::{Board, Edition};
+
+/// The time between two readings, and before the first.
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
+/// After this time the status names the work.
+const BUSY_AFTER: Duration = Duration::from_secs(5);
+/// How long written znodes may be compared before the status stops saying that the tree is in sync.
+const COMPARED_WITHIN: Duration = Duration::from_secs(1);
+
+/// Why nothing is known while the daemon's session is disconnected.
+pub(super) const DISCONNECTED: &str = "the connection to ZooKeeper is lost";
+
+/// Runs observers, on another thread if there is one: the daemon's own may be comparing a large tree.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait ObserverTask<P: Process> {
+    /// Awaits `work`, runs the observer meanwhile, and ends it afterwards.
+    async fn beside<T>(&self, observer: Observer<P>, work: impl Future<Output = T>) -> T;
+}
+
+/// The observer of one work.
+pub struct Observer<P: Process> {
+    pub(super) work: Work,
+    /// When the work began; RFC 3339.
+    pub(super) since: String,
+    pub(super) board: Arc<Board<P>>,
+    pub(super) service: P::Service,
+    /// The watches of the daemon's session, where the servers have any.
+    pub(super) watching: Option<Arc<WatchesOf<P>>>,
+    /// Whether the daemon looks for drift at all.
+    pub(super) is_comparing: bool,
+    /// Ends it.
+    pub ended: CancelOf<P>,
+}
+
+impl<P: Process> Observer<P> {
+    /// How long after the start of the work it should run.
+    pub const DELAY: Duration = PAUSE;
+
+    /// Observes until it is ended.
+    pub async fn run(self) {
+        let (ended, since) = (&self.ended, self.since.clone());
+        let (known, edition) = self.board.known();
+        let mut session = None;
+        let busy = async {
+            self.runtime().sleep(BUSY_AFTER).await;
+            let work = described(self.work).to_owned();
+            self.board
+                .amend(edition, |known| known.busy = Some(Busy { work, since }));
+        };
+        let following = join3(
+            self.follow_connection(edition, ended),
+            self.follow_cluster(&mut session, edition, ended),
+            busy,
+        );
+        let following = self.runtime().until_cancelled(ended, following);
+        join(following, Box::pin(self.follow_tree(&known, edition, ended))).await;
+        if let Some(session) = session {
+            session.close().await;
+        }
+    }
+
+    fn runtime(&self) -> &RuntimeOf<P> {
+        self.service.runtime()
+    }
+
+    fn is_disconnected(&self) -> bool {
+        self.watching
+            .as_ref()
+            .is_some_and(|watching| watching.is_interrupted())
+    }
+
+    fn reported(&self) -> Option<WatchedChanges> {
+        self.watching.as_ref().map(|watching| watching.peek())
+    }
+
+    async fn follow_connection(&self, edition: Edition, ended: &CancelOf<P>) {
+        while !self.runtime().is_cancelled(ended) {
+            if self.is_disconnected() {
+                self.board.amend(edition, |known| {
+                    (known.away, known.is_unverified) = (Some(DISCONNECTED.to_owned()), self.is_comparing)
+                });
+            }
+            self.runtime().sleep(PAUSE).await;
+        }
+    }
+
+    /// After the first report it reads again and again, since its own server may lag behind the one that reported.
+    async fn follow_cluster(&self, session: &mut Option<LinkOf<P>>, edition: Edition, ended: &CancelOf<P>) {
+        while !self.runtime().is_cancelled(ended) {
+            let is_written = self
+                .reported()
+                .is_none_or(|changes| changes.hosts || changes.called);
+            if is_written
+                && !self.is_disconnected()
+                && let Err(problem) = self.read_cluster(session, edition).await
+            {
+                *session = None;
+                self.board
+                    .amend(edition, |known| known.away = Some(problem.message().to_owned()));
+            }
+            self.runtime().sleep(PAUSE).await;
+        }
+    }
+
+    async fn read_cluster(&self, session: &mut Option<LinkOf<P>>, edition: Edition) -> Result<(), Problem> {
+        let session = match session {
+            Some(link) => link.session(),
+            none => none.insert(self.service.connect().await?).session(),
+        };
+        let at = utc(self.runtime().time());
+        let (cluster, contenders) = status::look(session, self.service.rules().lock).await?;
+        let pauses = status::pauses(session).await;
+        let mut read = ReadingReport::of(&cluster, &contenders, Drift::Unknown(NoDrift::NotCompared))
+            .with_follow_ups(&status::follow_ups(session).await?);
+        self.board.amend(edition, |known| {
+            match known.cluster.take() {
+                Some((before, at)) if read.zxid().is_some() && read.zxid() < before.zxid() => {
+                    known.cluster = Some((before, at));
+                    return;
+                }
+                Some((before, _)) if before.commit == read.commit => {
+                    read = read.with_ledger(before.ledger);
+                    (read.drift, read.files) = (before.drift, before.files)
+                }
+                // The work has deployed a commit, and its look has not ended.
+                _ => {
+                    read.commit
+                        .iter()
+                        .for_each(|commit| known.note_newest(commit, &at));
+                    (known.look, known.behind, known.is_unverified) = (None, None, true);
+                }
+            }
+            known.cluster = Some((read, at));
+            known.away = known.away.take().filter(|_| self.is_disconnected());
+            if let Ok(pauses) = pauses {
+                known.pauses = pauses;
+            }
+        });
+        Ok(())
+    }
+
+    /// Compares the znodes that others write while a tree without drift is published; a comparison does that itself.
+    async fn follow_tree(&self, before: &Observations, edition: Edition, ended: &CancelOf<P>) {
+        let Some((cluster, _)) = before
+            .cluster
+            .as_ref()
+            .filter(|(cluster, _)| !cluster.drift.is_found())
+        else {
+            return;
+        };
+        let compares = matches!(self.work, Work::Compare | Work::Heal | Work::Glance);
+        let (mut link, mut pause) = (None, PAUSE);
+        while self.is_comparing
+            && self
+                .runtime()
+                .until_cancelled(ended, self.runtime().sleep(pause))
+                .await
+                .is_some()
+        {
+            let Some(changes) = self.reported().filter(WatchedChanges::are_of_the_tree) else {
+                continue;
+            };
+            let doubt = || self.board.amend(edition, |known| known.is_unverified = true);
+            if changes.everything || compares || before.is_unverified {
+                doubt();
+                break;
+            }
+            let (began, at) = (self.runtime().now(), utc(self.runtime().time()));
+            let slow = async {
+                self.runtime().sleep(COMPARED_WITHIN).await;
+                doubt();
+                pending().await
+            };
+            let drift = first(Box::pin(self.measure(&mut link, cluster, &changes, ended)), slow).await;
+            let Some(drift) = drift.filter(|drift| matches!(drift, Drift::Known(_))) else {
+                doubt();
+                break;
+            };
+            self.board.amend(edition, |known| {
+                if let Some((now, _)) = known
+                    .cluster
+                    .as_mut()
+                    .filter(|(now, _)| now.commit == cluster.commit)
+                {
+                    if drift.is_found() {
+                        known.drift_at = Some(at);
+                    }
+                    (now.drift, known.is_unverified) = (drift, false);
+                }
+            });
+            pause = PAUSE.max(self.runtime().since(began) * 2);
+        }
+        if let Some(link) = link {
+            link.close().await;
+        }
+    }
+
+    /// Returns the drift at the written znodes; nothing if another commit is deployed by now, or is on its way.
+    async fn measure(
+        &self,
+        link: &mut Option<LinkOf<P>>,
+        before: &ReadingReport,
+        changes: &WatchedChanges,
+        ended: &CancelOf<P>,
+    ) -> Option<Drift> {
+        let link = match link {
+            Some(link) => link,
+            none => none.insert(
+                self.runtime()
+                    .until_cancelled(ended, self.service.connect())
+                    .await?
+                    .ok()?,
+            ),
+        };
+        let deployed = self
+            .runtime()
+            .until_cancelled(ended, status::deployed(link.session()))
+            .await?
+            .ok()?;
+        if before.commit.as_deref() != Some(deployed.revision.as_str()) {
+            return None;
+        }
+        let mut run = Run {
+            link,
+            updates: &P::Service::updates().0,
+            cancel: ended,
+        };
+        let receipt = self
+            .service
+            .drive(Task::Compare(&deployed, changes.common()), &mut run)
+            .await;
+        let after = self
+            .runtime()
+            .until_cancelled(ended, status::deployed(link.session()))
+            .await?
+            .ok()?;
+        (after == deployed).then(|| Drift::measured(&receipt))
+    }
+}
+
+fn described(work: Work) -> &'static str {
+    match work {
+        Work::Join => "connecting to ZooKeeper",
+        Work::Deploy => "fetching and deploying the newest commit",
+        Work::Plan => "fetching and planning the newest commit",
+        Work::Compare | Work::Glance => "comparing the tree",
+        Work::Heal => "comparing and healing the tree",
+        Work::Obey => "running an action",
+        Work::Forward => "forwarding a webhook to the leader",
+    }
+}

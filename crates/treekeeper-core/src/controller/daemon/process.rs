@@ -1,0 +1,106 @@
+//! The process that runs a daemon: its settings, its status, its log and its metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::notice::Notice;
+use crate::controller::membership::Membership;
+use crate::controller::service::{Cancel, Service, Session};
+use crate::controller::signal::Signal;
+use crate::model::{Revision, ZnodePath};
+use crate::operation::Receipt;
+use crate::reconciler::{Ending, Role, Schedule, Work};
+use crate::report::audit::AuditEntry;
+use crate::report::problem::Problem;
+use crate::report::reading::ReadingReport;
+use crate::report::status::Observations;
+
+pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
+pub(super) type LinkOf<P> = <<P as Process>::Service as Service>::Link;
+pub(super) type SessionOf<P> = Session<<P as Process>::Service>;
+pub(super) type CancelOf<P> = Cancel<<P as Process>::Service>;
+pub(super) type WatchesOf<P> = <LinkOf<P> as crate::controller::link::Link>::Watches;
+
+/// A real process, or one in the simulator.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Process: Clone {
+    type Service: Service;
+    /// A request to borrow the tree that the daemon's session remembers.
+    type Loan;
+
+    /// Returns the data of its candidate in the election.
+    fn identity(&self, actor: &str) -> String;
+    /// Publishes the status; `drifted` are the first znodes of its drift, if they have changed.
+    fn publish(&self, known: &Observations, drifted: Option<&Arc<[ZnodePath]>>);
+    /// Logs a notice.
+    async fn announce(&self, notice: Notice);
+    /// Updates the metrics and the recent activities.
+    fn record(&self, progress: Progress<'_>);
+    /// Returns a recent action, even if the audit log could not be written.
+    fn recent_action(&self, id: &str) -> Option<AuditEntry>;
+    /// Reads what else the replicas share, beside each election.
+    async fn read_shared(&self, session: &SessionOf<Self>);
+    /// Waits for a request to borrow the tree.
+    async fn next_loan(&self) -> Self::Loan;
+    /// Answers it.
+    async fn lend(&self, link: &mut LinkOf<Self>, loan: Self::Loan);
+}
+
+/// The settings of a daemon.
+#[derive(Clone)]
+pub struct Settings<S> {
+    pub service: S,
+    pub schedule: Schedule,
+    pub membership: Option<Membership>,
+}
+
+/// The ways in which others reach a running daemon; clones share them.
+#[derive(Clone)]
+pub struct Controls<S> {
+    /// An operation that runs keeps the settings that it has.
+    pub settings: Signal<Settings<S>>,
+    /// Says that the branch may have moved.
+    pub hooks: Signal<()>,
+    /// Ends the running operation; it has receivers only while one runs.
+    pub aborts: Signal<()>,
+}
+
+/// A step of the daemon that is measured or remembered.
+pub enum Progress<'a> {
+    /// The daemon is alive.
+    Heartbeat,
+    /// It has nothing to do for this long, in this role.
+    Waiting(Duration, Option<Role>),
+    Began(Work),
+    Ended(Work, Ending),
+    /// It has opened its session.
+    Connected,
+    /// It has received a webhook.
+    Hooked,
+    /// Git names this commit as the newest.
+    Found(&'a Revision),
+    /// A look at the newest commit has ended after this time.
+    Looked(&'a Receipt, Duration),
+    /// An attempt to revert drift has ended after this time.
+    Healed(&'a Receipt, Duration),
+    /// It begins to read the cluster.
+    Reading,
+    Read(&'a ReadingReport),
+    /// The pauses cannot be read.
+    PausesUnreadable(&'a Problem),
+    /// The audit log has another entry.
+    Audited,
+    /// A queued action has ended.
+    Concluded(&'a AuditEntry),
+}
+
+impl<S> Controls<S> {
+    /// Returns the controls of a daemon that has not started.
+    pub fn new(settings: Settings<S>) -> Controls<S> {
+        Controls {
+            settings: Signal::new(settings),
+            hooks: Signal::default(),
+            aborts: Signal::default(),
+        }
+    }
+}

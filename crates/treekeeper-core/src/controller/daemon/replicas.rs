@@ -1,0 +1,131 @@
+//! What a daemon has to do with the others of its cluster: who leads, what is asked of the leader, and what is held.
+
+use futures_util::future::join;
+
+use super::process::{Process, Progress, SessionOf};
+use crate::controller::runtime::Runtime;
+use crate::controller::store::pauses;
+use crate::exchange::{Client, Elected};
+use crate::model::ClusterVersion;
+use crate::model::cluster::ClusterReading;
+use crate::model::pauses::Hold;
+use crate::model::pauses::Pause;
+use crate::operation::{Failure, Timestamp};
+use crate::reconciler::requests::Request;
+use crate::reconciler::{Event, Holds, Moment, Role};
+use crate::report::problem::Problem;
+
+use super::actions::{Queued, aborted};
+use super::{Daemon, Notice};
+
+impl<P: Process> Daemon<P> {
+    /// Takes part in the election, and reads what people ask and hold.
+    pub(super) async fn attend(
+        &mut self,
+        session: &SessionOf<P>,
+        cluster: &ClusterReading,
+    ) -> Result<(), Problem> {
+        let data = self.process.identity(&self.rules.actor);
+        let electing = self.replica.elect(session, data.as_bytes());
+        let (elected, ()) = join(electing, self.process.read_shared(session)).await;
+        let elected = match elected {
+            // Whoever may only read never leads.
+            Err(error) if SessionOf::<P>::is_denied(&error) => {
+                self.elected(Role::Standby).await;
+                return Ok(());
+            }
+            elected => elected?,
+        };
+        self.known.leader.clone_from(&elected.leader);
+        self.elected(elected.role).await;
+        self.hold(session, cluster).await;
+        if elected.role == Role::Leader {
+            self.read_requests(session, &elected).await?;
+        }
+        Ok(())
+    }
+
+    async fn elected(&mut self, role: Role) {
+        self.hear(Event::Elected(role));
+        let is_standby = role == Role::Standby;
+        if std::mem::replace(&mut self.known.is_standby, is_standby) != is_standby {
+            self.process.announce(Notice::Elected(role)).await;
+        }
+    }
+
+    /// Reads the pauses. What can't be read holds what it held before.
+    async fn hold(&mut self, session: &SessionOf<P>, cluster: &ClusterReading) {
+        let now = self.runtime.time();
+        let pauses = match pauses::pauses(session).await {
+            Ok(pauses) => pauses,
+            Err(problem) => return self.process.record(Progress::PausesUnreadable(&problem)),
+        };
+        let moment = |until: Timestamp| -> Moment {
+            let left = until.duration_since(now);
+            self.now() + left.try_into().unwrap_or_default()
+        };
+        let holds = Holds {
+            // A sync that was interrupted holds them too, and is to be finished.
+            hosts: cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying(),
+            syncing: pauses.syncing_until(now).map(moment),
+            healing: pauses.healing_until(now).map(moment),
+        };
+        let lasting: Vec<Pause> = pauses.lasting(now).cloned().collect();
+        // Drift below a path is healed when its pause is lifted or runs out.
+        let path_pauses = self.known.pauses.iter().chain(&lasting);
+        let ends = path_pauses.filter_map(|pause| match pause.hold {
+            Hold::Heal { path: Some(_), until } if lasting.contains(pause) => Some(moment(until)),
+            Hold::Heal { path: Some(_), .. } => Some(self.now()),
+            _ => None,
+        });
+        if let Some(end) = ends.min() {
+            self.hear(Event::CompareBy(end));
+        }
+        self.hear(Event::Held(holds));
+        self.known.pauses = lasting;
+    }
+
+    /// Reads what is asked of the leader; actions are forgotten when they are carried out.
+    async fn read_requests(&mut self, session: &SessionOf<P>, elected: &Elected) -> Result<(), Problem> {
+        let found = elected.requests(session).await?;
+        self.actions.clear();
+        for (created_ms, path, request) in found {
+            let queued = |id, request| Queued {
+                id,
+                request,
+                created_ms,
+            };
+            match request {
+                Request::Action(id, request) => {
+                    self.actions.push_back(queued(id, request));
+                    continue;
+                }
+                Request::Look => self.fetch_soon(),
+                Request::Expired(id, request) => {
+                    let expired =
+                        Problem::error("the action expired: no leader picked it up within ten minutes");
+                    self.conclude(session, &queued(id, request), &(&expired).into())
+                        .await;
+                }
+                // The watch has ended what was to be ended.
+                Request::Abort(Some(abort)) => {
+                    self.conclude(
+                        session,
+                        &queued(abort.id, abort.request),
+                        &aborted(self.was_aborted),
+                    )
+                    .await;
+                }
+                Request::Abort(None) | Request::Unknown => {}
+            }
+            session.delete(&path).await?;
+        }
+        self.hear(Event::Ordered(self.actions.len()));
+        Ok(())
+    }
+}
+
+/// Returns the failure of work that needs the session that is gone.
+pub(super) fn no_session() -> Problem {
+    Failure::new("the ZooKeeper session was lost").into()
+}

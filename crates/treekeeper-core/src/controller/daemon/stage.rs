@@ -1,0 +1,91 @@
+//! A cluster's work for its stage: it reads the trees that the rules compare, and stores the rejections of its peers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::process::{Process, Settings};
+use crate::controller::link::Link;
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Service;
+use crate::controller::signal::Signal;
+use crate::controller::store::ledger;
+use crate::promotion::{Facts, Ledger, Member, Rejection, StageRecord};
+use crate::report::problem::Problem;
+
+use super::board::Board;
+
+/// The shortest time between two steps, since every cluster of a fleet takes one after each change.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The time after which a step that failed is repeated, or one is taken without a change.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The task of one cluster; it has no work outside of a stage.
+pub(super) struct StageTask<P: Process> {
+    pub(super) settings: Signal<Settings<P::Service>>,
+    pub(super) board: Arc<Board<P>>,
+}
+
+impl<P: Process> StageTask<P> {
+    /// Takes a step after every change of the fleet; it never returns.
+    pub(super) async fn run(self) {
+        let mut last_failure = None;
+        loop {
+            let Settings {
+                service, membership, ..
+            } = self.settings.get().clone();
+            let runtime = service.runtime();
+            let Some((stage, membership)) = membership.and_then(|it| Some((it.record()?, it))) else {
+                runtime.sleep(RETRY_PAUSE).await;
+                continue;
+            };
+            let promoter = &membership.promoter;
+            let changes = promoter.changes();
+            let is_leader = self.board.is_leader();
+            let work = promoter.about(&stage.cluster, |facts, member| {
+                (
+                    facts.missing_trees(member),
+                    unstored(facts, member, &stage).filter(|_| is_leader),
+                )
+            });
+            let (missing, shared) = work.unwrap_or_default();
+            let mut is_done = true;
+            if let Some(shared) = shared {
+                let failure = store(&service, &stage, &shared)
+                    .await
+                    .err()
+                    .map(|it| it.message().to_owned());
+                if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
+                    runtime.warn(&format!("cannot store the failures of the stage: {why}"));
+                }
+                (is_done, last_failure) = (failure.is_none(), failure);
+            }
+            if !missing.is_empty() {
+                let (count, found) = (missing.len(), service.digests(missing).await);
+                is_done &= found.len() == count;
+                promoter.note_trees(&stage.cluster, found);
+            }
+            runtime.sleep(if is_done { PAUSE } else { RETRY_PAUSE }).await;
+            runtime.within(RETRY_PAUSE, changes.changed()).await;
+        }
+    }
+}
+
+async fn store(service: &impl Service, stage: &StageRecord, shared: &[Rejection]) -> Result<(), Problem> {
+    let link = service.connect().await?;
+    let change = |ledger: &mut Ledger, _: &_| {
+        ledger.admit(stage, None);
+        ledger.rejections = ledger.with_shared(&stage.cluster, shared);
+    };
+    let stored = ledger::update(link.session(), change).await;
+    link.close().await;
+    stored.map(drop)
+}
+
+/// Returns the rejections to share with a cluster, if its ledger lacks them or its stage.
+fn unstored(facts: &Facts, member: &Member, stage: &StageRecord) -> Option<Vec<Rejection>> {
+    let (ledger, shared) = (&member.standing.ledger, facts.to_share(member));
+    let is_stored = ledger.stage.as_ref() == Some(stage)
+        && ledger.with_shared(&member.name, &shared) == ledger.rejections;
+    (member.unreachable.is_none() && !is_stored).then_some(shared)
+}

@@ -1,0 +1,86 @@
+//! Watches new deployments on the leader, beside its other work and on a session of its own.
+
+use std::time::Duration;
+
+use super::notice::Notice;
+use super::process::{CancelOf, LinkOf, Process, Settings};
+use crate::controller::link::Link;
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Service;
+use crate::controller::signal::{Receiver, Signal};
+use crate::controller::watch::Watch;
+use crate::report::problem::Problem;
+
+/// The pause after a step that failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The task that runs the health checks of one cluster.
+pub(super) struct Watcher<P: Process> {
+    pub(super) process: P,
+    pub(super) settings: Signal<Settings<P::Service>>,
+    /// Whether there is anything to watch; it is set again after every reading of the cluster.
+    pub(super) is_due: Receiver<bool>,
+}
+
+impl<P: Process> Watcher<P> {
+    /// Watches until `cancel` is cancelled; a rollback then finishes its transaction in flight.
+    pub(super) async fn run(mut self, cancel: &CancelOf<P>) {
+        let runtime = self.settings.get().service.runtime().clone();
+        let (mut link, mut last_failure) = (None::<LinkOf<P>>, None);
+        while !runtime.is_cancelled(cancel) {
+            let is_due = *self.is_due.take();
+            let next = if is_due {
+                Box::pin(self.step(&mut link, cancel)).await
+            } else {
+                Ok(None)
+            };
+            let failure = next.as_ref().err().map(|problem| problem.message().to_owned());
+            if let Some(why) = failure
+                .as_ref()
+                .filter(|_| failure != last_failure && !runtime.is_cancelled(cancel))
+            {
+                runtime.warn(&format!("cannot watch the deployment: {why}"));
+            }
+            if let Some(link) = link.take_if(|_| !is_due || failure.is_some()) {
+                link.close().await;
+            }
+            last_failure = failure;
+            let changed = runtime.until_cancelled(cancel, self.is_due.changed());
+            match next.unwrap_or(Some(RETRY_PAUSE)) {
+                Some(pause) => runtime.within(pause, changed).await.flatten(),
+                None => changed.await,
+            };
+        }
+        if let Some(link) = link {
+            link.close().await;
+        }
+    }
+
+    async fn step(
+        &self,
+        link: &mut Option<LinkOf<P>>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Option<Duration>, Problem> {
+        let service = self.settings.get().service.clone();
+        let Some(watch) = Watch::of(&service, cancel) else {
+            return Ok(None);
+        };
+        let link = match link {
+            Some(link) => link,
+            none => none.insert(
+                service
+                    .runtime()
+                    .unless_cancelled(cancel, service.connect())
+                    .await?,
+            ),
+        };
+        let watched = watch.step(link).await?;
+        if let Some(receipt) = watched.retried {
+            self.process.announce(Notice::Retried(receipt)).await;
+        }
+        if let Some(receipt) = watched.rollback {
+            self.process.announce(Notice::RolledBack(receipt)).await;
+        }
+        Ok(watched.next)
+    }
+}

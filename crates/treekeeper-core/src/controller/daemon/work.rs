@@ -1,0 +1,241 @@
+//! Performs what the reconciler asks for, and remembers what it showed.
+
+use std::sync::Arc;
+
+use super::process::{CancelOf, LinkOf, Process, Progress, WatchesOf};
+use crate::controller::link::{Link, WatchedChanges, Watches};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Service;
+use crate::controller::store::{pauses, status};
+use crate::exchange::Replica;
+use crate::model::cluster::ClusterReading;
+use crate::model::follow_up::FollowUps;
+use crate::model::lock_queue::Contender;
+use crate::operation::Mode;
+use crate::reconciler::{Bounds, Ending, Event, Work};
+use crate::report::drift::Compared;
+use crate::report::problem::Problem;
+use crate::report::reading::ReadingReport;
+
+use super::drift::Healing;
+use super::observer::Observer;
+use super::replicas::no_session;
+use super::{Daemon, Notice};
+
+impl<P: Process> Daemon<P> {
+    /// Performs work to its end, and reads the cluster after it, unless it was only about the managed tree.
+    pub(super) async fn perform(&mut self, work: Work, cancel: &CancelOf<P>) -> Ending {
+        self.was_aborted = false;
+        match self.attempt(work, cancel).await {
+            _ if self.was_aborted => Ending::Aborted,
+            Ok(ending) => ending,
+            Err(_) if self.runtime.is_cancelled(cancel) => Ending::Failed,
+            Err(problem) => {
+                self.away(problem).await;
+                Ending::Failed
+            }
+        }
+    }
+
+    pub(super) fn observer(&self, work: Work) -> Observer<P> {
+        Observer {
+            work,
+            board: Arc::clone(&self.board),
+            since: self.time(),
+            service: self.service.clone(),
+            ended: Default::default(),
+            watching: self.watching.clone(),
+            is_comparing: self.reconciler.is_comparing(),
+        }
+    }
+
+    /// Takes over what the observer has found in the tree, so that the status does not go back to `in-sync`.
+    pub(super) async fn adopt_observed(&mut self) {
+        let (observed, _) = self.board.known();
+        let (Some((seen, _)), Some((cluster, _))) = (observed.cluster, &self.known.cluster) else {
+            return;
+        };
+        let is_new_drift = seen.drift.is_found() && observed.drift_at != self.known.drift_at;
+        if is_new_drift && seen.commit == cluster.commit {
+            self.found(seen.drift).await;
+            self.known.drift_at = observed.drift_at;
+        }
+        if is_new_drift || (observed.is_unverified && !self.known.is_unverified) {
+            self.hear(Event::CompareBy(self.now()));
+        }
+    }
+
+    async fn attempt(&mut self, work: Work, cancel: &CancelOf<P>) -> Result<Ending, Problem> {
+        let mut link = match (work, self.link.take()) {
+            (Work::Join, None) => self.open(cancel).await?,
+            (_, Some(link)) => link,
+            (_, None) => {
+                self.hear(Event::Disconnected);
+                return Err(no_session());
+            }
+        };
+        // A server reports earlier writes before it answers a read.
+        let heard_until = match self.watching {
+            Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| read_at.clone()),
+            None => Some(self.time()),
+        };
+        let watching = self.watching.as_deref().filter(|_| work == Work::Glance);
+        let changes = watching.map(Watches::take).unwrap_or_default();
+        if changes.audit {
+            self.process.record(Progress::Audited);
+        }
+        let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);
+        let done = match link.is_usable() {
+            true => self.work_on(work, &changes, &mut link, cancel).await,
+            false => Err(no_session()),
+        };
+        self.accounted_at = heard_until.filter(|_| is_scan && done.is_ok());
+        if changes.are_only_paths() && link.is_usable() && self.known.away.is_none() {
+            // Services that register below the managed tree must not cause a reading of all hosts each.
+            self.link = Some(link);
+            return done;
+        }
+        let (read_at, is_scanned) = (self.time(), done.is_ok());
+        // Servers that don't answer must not keep a daemon that is asked to end.
+        let read = self
+            .runtime
+            .clone()
+            .unless_cancelled(cancel, self.observe(&link))
+            .await;
+        match link.is_usable() {
+            true => self.link = Some(link),
+            false => {
+                link.close().await;
+                self.hear(Event::Disconnected);
+            }
+        }
+        let (cluster, contenders, steps) = read?;
+        let is_quiet =
+            |watching: &WatchesOf<P>| !watching.is_interrupted() && !watching.peek().are_of_the_tree();
+        if is_scanned && self.watching.as_deref().is_some_and(is_quiet) {
+            self.accounted_at = Some(read_at.clone());
+        }
+        if work.is_look() || work == Work::Obey {
+            self.known.behind = match self.following {
+                Some(_) => self.behind_source(),
+                None => self.behind(&cluster).await,
+            };
+        }
+        self.read(&cluster, (&contenders, &steps), read_at);
+        done
+    }
+
+    async fn open(&self, cancel: &CancelOf<P>) -> Result<LinkOf<P>, Problem> {
+        let link = self
+            .runtime
+            .unless_cancelled(cancel, self.service.connect())
+            .await?;
+        self.process.record(Progress::Connected);
+        Ok(link.remembering())
+    }
+
+    async fn work_on(
+        &mut self,
+        work: Work,
+        changes: &WatchedChanges,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Ending, Problem> {
+        if !self.reconciler.is_comparing() {
+            // No comparison does it, and no cache is believed for ever.
+            link.rescan(self.schedule.rescan);
+        }
+        Ok(match work {
+            Work::Join => Ending::Succeeded,
+            Work::Deploy => self.poll(Mode::Apply, link, cancel).await?,
+            Work::Plan => self.poll(Mode::Plan, link, cancel).await?,
+            Work::Compare => self.compare(Healing::Off, link, cancel).await?.0,
+            Work::Heal => {
+                // A restore pauses healing a moment before it writes.
+                let held = pauses::paused(link.session()).await?;
+                self.compare(Healing::Automatic(Bounds { held, within: None }), link, cancel)
+                    .await?
+                    .0
+            }
+            Work::Glance => self.glance(changes, link, cancel).await,
+            Work::Obey => self.run_action(link, cancel).await.map(|()| Ending::Succeeded)?,
+            Work::Forward => Replica::forward(link.session())
+                .await
+                .map(|()| Ending::Succeeded)?,
+        })
+    }
+
+    /// Looks at the newest commit, and then for changes of the tree that no watch reports.
+    async fn poll(
+        &mut self,
+        mode: Mode,
+        link: &mut LinkOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<Ending, Problem> {
+        let ending = self.look_at_newest(mode, link, cancel).await?;
+        if self.reconciler.is_comparing()
+            && link.is_usable()
+            && self
+                .runtime
+                .until_cancelled(cancel, link.sweep())
+                .await
+                .transpose()?
+                == Some(true)
+        {
+            self.hear(Event::CompareBy(self.now()));
+        }
+        Ok(ending)
+    }
+
+    /// Reads what the cluster says of itself, and what is asked of its daemons.
+    async fn observe(
+        &mut self,
+        link: &LinkOf<P>,
+    ) -> Result<(ClusterReading, Vec<Contender>, FollowUps), Problem> {
+        self.process.record(Progress::Reading);
+        let session = link.session();
+        let stored = self.stored_ledger(session).await;
+        let read = status::look(session, self.rules.lock).await?;
+        // What is written from now on is reported, so that nothing is missed between the reading and the watch.
+        self.watch(link, &read.0).await;
+        self.attend(session, &read.0).await?;
+        let steps = status::follow_ups(session).await?;
+        self.note_verdicts(session, stored, (&read.0, &steps)).await;
+        Ok((read.0, read.1, steps))
+    }
+
+    fn read(
+        &mut self,
+        cluster: &ClusterReading,
+        (contenders, steps): (&[Contender], &FollowUps),
+        at: String,
+    ) {
+        let compared = Compared::of(cluster).ok();
+        let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
+        let synced = self.synced.take();
+        if is_other && (synced.is_none() || synced != compared.map(|compared| compared.source)) {
+            // Another client has deployed, or has named another commit.
+            self.hear(Event::CompareBy(self.now()));
+        }
+        let report = ReadingReport::of(cluster, contenders, self.drift())
+            .with_follow_ups(steps)
+            .with_files(self.service.meaning().as_ref())
+            .with_ledger(self.ledger().filter(|_| self.rules.watch.is_some()));
+        self.process.record(Progress::Read(&report));
+        let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
+        let target = self.known.newest.as_ref().map(|newest| &newest.commit);
+        if before.is_some_and(|before| *before != report.commit) && target != report.commit.as_ref() {
+            self.hear(Event::Overtaken);
+        }
+        self.known.cluster = Some((report, at));
+        self.known.away = None;
+    }
+
+    /// Notes that the cluster can't be reached or read; says so once for each reason.
+    async fn away(&mut self, problem: Problem) {
+        let message = problem.message().to_owned();
+        if self.known.away.replace(message.clone()) != Some(message) {
+            self.process.announce(Notice::Away(problem)).await;
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! A session with a cluster, and its watches.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::runtime::Runtime;
+use super::signal::Signal;
+use crate::exchange::Client;
+use crate::model::ZnodePath;
+use crate::model::audit::AUDIT_PATH;
+use crate::model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
+use crate::model::follow_up::FOLLOW_UP_PREFIX;
+use crate::model::history::Recorded;
+use crate::model::lock_queue::Contender;
+use crate::model::pauses::PAUSES_PATH;
+use crate::operation::{Denial, Depth, Timestamp};
+use crate::plan::Plan;
+use crate::promotion::LEDGER_PATH;
+use crate::reconciler::LOGOUTS_PATH;
+use crate::reconciler::election::LEADER_PATH;
+use crate::reconciler::requests::{ABORT, REQUESTS_PATH};
+use crate::report::problem::{Problem, SessionError};
+
+/// A session that can also read the cluster as a whole; its clones share it.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait ClusterClient: Client<Error: SessionError> + Clone {
+    /// Returns the runtime of its process.
+    fn runtime(&self) -> impl Runtime;
+    /// Reads `/hosts` and the state, and as much else as `depth` says.
+    async fn read_cluster(&self, depth: Depth) -> Result<ClusterReading, Self::Error>;
+    /// Returns the candidates of a lock, holders first.
+    async fn contenders(&self, lock: LockStyle) -> Result<Vec<Contender>, Self::Error>;
+    /// Returns the history entries, oldest first.
+    async fn history(&self) -> Result<Vec<Recorded>, Self::Error>;
+    /// Returns the permissions that a plan needs and this session lacks.
+    async fn denials(&self, plan: &Plan) -> Result<Vec<Denial>, Self::Error>;
+    /// Returns the path of an error that is NoAuth.
+    fn denied_path(error: &Self::Error) -> Option<&str>;
+    /// Returns whether an error is a deadline or a lost session, after which a write may have been applied.
+    fn is_unanswered(error: &Self::Error) -> bool;
+
+    /// Returns the time of day.
+    fn time(&self) -> Timestamp {
+        self.runtime().time()
+    }
+}
+
+/// A session on which one operation runs after another.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Link: Sized {
+    type Session: ClusterClient;
+    type Watches: Watches;
+
+    /// Returns the session, which an operation may replace.
+    fn session(&self) -> &Self::Session;
+    /// Returns whether another operation may run on it.
+    fn is_usable(&self) -> bool;
+    /// Ends the session.
+    async fn close(self);
+    /// Makes each operation begin with the tree that the one before it has read.
+    fn remembering(self) -> Self;
+    /// Makes the next operation read the entire tree if that was last done longer ago than this.
+    fn rescan(&mut self, after: Duration);
+    /// Returns whether a part of the remembered tree has changed in a way that no watch reports.
+    async fn sweep(&mut self) -> Result<bool, Problem>;
+    /// Starts to compute the digest of the tree that was compared last.
+    fn hash_ahead(&self);
+    /// Watches the hosts' znode, these top-level znodes and treekeeper's own; a queued abort is sent to `aborts`.
+    async fn watch(
+        &self,
+        hosts: &ZnodePath,
+        roots: BTreeSet<ZnodePath>,
+        aborts: &Signal<()>,
+    ) -> Result<Self::Watches, WatchError>;
+}
+
+/// A reason why a session has no watches.
+pub enum WatchError {
+    /// The servers have no persistent watches; the text says why.
+    Unsupported(String),
+    Failed,
+}
+
+/// The persistent watches of one session; they end when this is dropped.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Watches {
+    /// Returns whether it watches these top-level znodes on this session.
+    fn is_of(&self, session: i64, roots: &BTreeSet<ZnodePath>) -> bool;
+    /// Waits for the first change since the last [`Watches::take`], the first call, or a broken connection.
+    async fn news(&self);
+    /// Returns whether the connection is broken.
+    fn is_interrupted(&self) -> bool;
+    /// Returns the changes since the last call.
+    fn take(&self) -> WatchedChanges;
+    /// Returns what [`Watches::take`] would, and leaves it there.
+    fn peek(&self) -> WatchedChanges;
+}
+
+/// What may have changed since it was asked last.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WatchedChanges {
+    /// Znodes of the managed tree.
+    pub paths: BTreeSet<ZnodePath>,
+    /// Whether the hosts' node was written, or one below it.
+    pub hosts: bool,
+    /// Whether the leader may be another one, or somebody asks for something or holds it.
+    pub called: bool,
+    /// Whether the audit log has another entry.
+    pub audit: bool,
+    /// Whether too much was written to name it, or events were lost.
+    pub everything: bool,
+}
+
+impl WatchedChanges {
+    /// Returns whether nothing was written.
+    pub fn is_empty(&self) -> bool {
+        *self == WatchedChanges::default()
+    }
+
+    /// Returns whether znodes of the managed tree were written, and nothing else.
+    pub fn are_only_paths(&self) -> bool {
+        !(self.paths.is_empty() || self.hosts || self.called || self.everything)
+    }
+
+    /// Returns whether the managed tree may have been written.
+    pub fn are_of_the_tree(&self) -> bool {
+        self.everything || !self.paths.is_empty()
+    }
+
+    /// Returns the deepest znode that has all written ones below it, or is the only one; `None` for the root.
+    pub fn common(&self) -> Option<ZnodePath> {
+        let mut common = self.paths.first()?.clone();
+        while !self.paths.iter().all(|path| path.is_within(&common)) {
+            common = common.parent()?;
+        }
+        (!common.is_root()).then_some(common)
+    }
+
+    /// Notes that one of treekeeper's own znodes was written.
+    pub fn note_own(&mut self, path: &str) {
+        let calls = [
+            LEADER_PATH,
+            REQUESTS_PATH,
+            PAUSES_PATH,
+            LOGOUTS_PATH,
+            LEDGER_PATH,
+            FOLLOW_UP_PREFIX,
+        ];
+        self.called |= calls.iter().any(|own| path.starts_with(own));
+        // A host that is drained or removed blocks no sync.
+        self.hosts |= path.starts_with(ROSTER_PATH);
+        self.audit |= path.starts_with(AUDIT_PATH);
+    }
+}
+
+/// Returns whether a path is that of a queued abort.
+pub fn is_abort(path: &str) -> bool {
+    let name = path.strip_prefix(REQUESTS_PATH);
+    name.and_then(|name| name.strip_prefix('/')) == Some(ABORT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_look_covers_all_that_was_written() {
+        let of = |paths: &[&'static str]| {
+            let paths = paths.iter().map(|path| ZnodePath::fixed(path)).collect();
+            WatchedChanges {
+                paths,
+                ..WatchedChanges::default()
+            }
+            .common()
+            .map(|path| path.to_string())
+        };
+        assert_eq!(of(&["/a/b"]).as_deref(), Some("/a/b"));
+        assert_eq!(of(&["/a/b", "/a/b/c"]).as_deref(), Some("/a/b"));
+        assert_eq!(of(&["/a/b/x", "/a/c", "/a/b"]).as_deref(), Some("/a"));
+        assert_eq!(of(&["/a", "/b"]), None);
+        assert_eq!(of(&[]), None);
+    }
+}

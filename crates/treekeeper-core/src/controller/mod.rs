@@ -1,0 +1,32 @@
+//! The daemon, and the gates and steps around a sync, as `async` functions over traits.
+//!
+//! The program implements the traits with ZooKeeper, git and the system's clock, and the simulator with its own world, so
+//! both run this code.
+
+mod admission;
+pub mod changes;
+pub mod daemon;
+pub mod deploy;
+mod link;
+mod membership;
+pub mod operate;
+mod promoter;
+mod request;
+mod runtime;
+mod service;
+pub mod signal;
+mod source;
+pub mod steps;
+pub mod store;
+mod turn;
+pub mod watch;
+mod written;
+
+pub use link::{ClusterClient, Link, WatchError, WatchedChanges, Watches, is_abort};
+pub use membership::Membership;
+pub use promoter::Promoter;
+pub use request::SyncRequest;
+pub use runtime::Runtime;
+pub use service::{Cancel, Round, Run, Service, ServiceRules, Session, Task};
+pub use source::{Fetched, Source};
+pub use written::Written;

@@ -1,0 +1,181 @@
+//! Collects the state of every cluster, and tells each when the decision about its next commit changes.
+//!
+//! It decides nothing and stores nothing: `core::promotion` decides, from what the clusters store.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::runtime::Runtime;
+use super::signal::{Receiver, Signal};
+use crate::model::Revision;
+use crate::operation::Timestamp;
+use crate::promotion::{Branch, Facts, Member, Outlook, Stage, Standing};
+
+use super::changes::{Changes, Topic};
+
+/// How long stages wait for the first reading of a new cluster, whose verdicts may concern them.
+const FIRST_READING_MAX: Duration = Duration::from_secs(3);
+
+/// How many digests of trees are kept for a cluster before all are read again as they are needed.
+const TREES_MAX: usize = 500;
+
+/// The longest sleep, in case the wall clock jumps.
+const SLEEP_MAX: Duration = Duration::from_secs(30);
+
+/// The facts of a fleet, shared by its clusters.
+pub struct Promoter {
+    state: Signal<State>,
+    /// The aims by cluster; `None` while a new cluster is read.
+    aims: Signal<Option<BTreeMap<String, Outlook>>>,
+    changes: Signal<Changes>,
+}
+
+#[derive(Default)]
+struct State {
+    facts: Facts,
+    /// The new clusters whose first reading the stages wait for.
+    unread: BTreeSet<String>,
+}
+
+impl Promoter {
+    /// Returns the promoter of a fleet without clusters.
+    pub fn new(now: Timestamp) -> Promoter {
+        Promoter {
+            state: Signal::default(),
+            aims: Signal::default(),
+            changes: Signal::new(Changes::new(now)),
+        }
+    }
+
+    /// Replaces the stages and clusters; the state of those that stay is kept.
+    pub fn configure(&self, stages: Arc<[Stage]>, mut members: Vec<Member>) {
+        self.state.modify(|state| {
+            state.unread.clear();
+            for member in &mut members {
+                match state.facts.member(&member.name) {
+                    Some(known) => {
+                        *member = Member {
+                            stage: member.stage,
+                            // The cluster may read commits in another way now.
+                            trees: Arc::default(),
+                            ..known.clone()
+                        }
+                    }
+                    None => drop(state.unread.insert(member.name.clone())),
+                }
+            }
+            (state.facts.stages, state.facts.members) = (stages, members);
+        });
+    }
+
+    /// Returns the facts.
+    pub fn facts(&self) -> Facts {
+        self.state.get().facts.clone()
+    }
+
+    /// Returns what the facts say of one cluster, without a copy of them.
+    pub(super) fn about<T>(&self, name: &str, ask: impl FnOnce(&Facts, &Member) -> T) -> Option<T> {
+        let facts = &self.state.get().facts;
+        Some(ask(facts, facts.member(name)?))
+    }
+
+    /// Takes the digests of trees for a cluster.
+    pub(super) fn note_trees(&self, name: &str, trees: BTreeMap<Revision, Option<String>>) {
+        self.state.modify(|state| {
+            for member in state
+                .facts
+                .members
+                .iter_mut()
+                .filter(|member| member.name == name)
+            {
+                if member.trees.len() > TREES_MAX {
+                    member.trees = Arc::default();
+                }
+                Arc::make_mut(&mut member.trees).extend(trees.clone());
+            }
+        });
+    }
+
+    /// Returns whether the facts are incomplete because a new cluster is still being read.
+    pub(super) fn is_starting(&self) -> bool {
+        !self.state.get().unread.is_empty()
+    }
+
+    /// Takes the state of a cluster, or why it cannot be read.
+    pub(super) fn report(&self, name: &str, standing: Result<Standing, String>) {
+        self.state.modify_if(|state| {
+            let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) else {
+                return false;
+            };
+            let before = member.clone();
+            match standing {
+                Ok(standing) => (member.standing, member.unreachable) = (standing, None),
+                Err(why) => member.unreachable = Some(why),
+            }
+            state.unread.remove(name) || *member != before
+        });
+    }
+
+    /// Takes the branch; with stages there is only one.
+    pub(super) fn follow(&self, branch: &Arc<Branch>) {
+        self.state.modify_if(|state| {
+            let is_other = branch.tip().is_some() && branch.tip() != state.facts.branch.tip();
+            if is_other {
+                state.facts.branch = Arc::clone(branch);
+            }
+            is_other
+        });
+    }
+
+    pub(super) fn aims(&self) -> Receiver<Option<BTreeMap<String, Outlook>>> {
+        self.aims.subscribe()
+    }
+
+    /// Returns the changes of the fleet's view; they can be awaited.
+    pub fn changes(&self) -> Receiver<Changes> {
+        self.changes.subscribe()
+    }
+
+    /// Notes that the view has changed in something other than the facts.
+    pub fn touch(&self) {
+        self.changes.modify(|changes| changes.note(&[Topic::Status]));
+    }
+
+    /// Decides again whenever the facts change or a decision expires; it never returns.
+    pub async fn run(&self, runtime: &impl Runtime) {
+        let (mut state, mut starting_since) = (self.state.subscribe(), None);
+        loop {
+            let (facts, is_starting) = {
+                let state = state.take();
+                (state.facts.clone(), !state.unread.is_empty())
+            };
+            starting_since = is_starting.then(|| starting_since.unwrap_or(runtime.now()));
+            let starting_for =
+                starting_since.map(|since| FIRST_READING_MAX.saturating_sub(runtime.since(since)));
+            if starting_for == Some(Duration::ZERO) {
+                self.state.modify(|state| state.unread.clear());
+                continue;
+            }
+            let now = runtime.time();
+            let decisions: Vec<_> = (0..facts.stages.len())
+                .map(|stage| facts.decide(stage, now))
+                .collect();
+            let expiries = decisions
+                .iter()
+                .filter_map(|it| it.expires_at?.duration_since(now).try_into().ok());
+            let sleep = expiries.chain(starting_for).fold(SLEEP_MAX, Duration::min);
+            let aims = starting_for.is_none().then(|| {
+                facts
+                    .members
+                    .iter()
+                    .filter_map(|it| Some((it.name.clone(), decisions.get(it.stage?)?.outlook(&it.name))))
+                    .collect()
+            });
+            self.aims
+                .modify_if(|known| std::mem::replace(known, aims) != *known);
+            self.touch();
+            runtime.within(sleep, state.changed()).await;
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The clocks, timers and cancellation of a process.
+
+use std::time::Duration;
+
+use crate::exchange::agent::first;
+use crate::operation::{Failure, Timestamp};
+use crate::reconciler::Moment;
+use crate::report::problem::Problem;
+
+/// The runtime of a real process, or of one in the simulator.
+///
+/// The provided methods box the work that they wrap, since each layer of wrapping would otherwise double its size.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Runtime: Clone {
+    /// A cancellation token; its clones share it.
+    type Cancel: Clone + Default;
+
+    /// Returns the time by a monotonic clock.
+    fn now(&self) -> Moment;
+    /// Returns the time of day.
+    fn time(&self) -> Timestamp;
+    /// Waits.
+    async fn sleep(&self, span: Duration);
+    /// Returns a random number.
+    fn random(&self) -> u64;
+    /// Logs a warning.
+    fn warn(&self, text: &str);
+
+    /// Returns a token that is also cancelled when its parent is.
+    fn child(&self, parent: &Self::Cancel) -> Self::Cancel;
+    /// Cancels a token.
+    fn cancel(&self, token: &Self::Cancel);
+    /// Returns whether a token is cancelled.
+    fn is_cancelled(&self, token: &Self::Cancel) -> bool;
+    /// Waits until a token is cancelled.
+    async fn cancelled(&self, token: &Self::Cancel);
+
+    /// Returns the time since a moment.
+    fn since(&self, began: Moment) -> Duration {
+        self.now().saturating_sub(began)
+    }
+
+    /// Returns the id of a new action.
+    fn new_id(&self) -> String {
+        format!("{:012x}", self.random() >> 16)
+    }
+
+    /// Awaits `work`; `None` if it takes longer than `span`.
+    fn within<T>(&self, span: Duration, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+        let work = Box::pin(work);
+        let over = async move {
+            self.sleep(span).await;
+            None
+        };
+        first(async { Some(work.await) }, over)
+    }
+
+    /// Awaits `work`; `None` if the token is cancelled first.
+    fn until_cancelled<T>(
+        &self,
+        token: &Self::Cancel,
+        work: impl Future<Output = T>,
+    ) -> impl Future<Output = Option<T>> {
+        let work = Box::pin(work);
+        async move {
+            if self.is_cancelled(token) {
+                return None;
+            }
+            let ended = async {
+                self.cancelled(token).await;
+                None
+            };
+            first(async { Some(work.await) }, ended).await
+        }
+    }
+
+    /// Awaits `work`, which fails as interrupted if the token is cancelled first.
+    fn unless_cancelled<T>(
+        &self,
+        token: &Self::Cancel,
+        work: impl Future<Output = Result<T, Problem>>,
+    ) -> impl Future<Output = Result<T, Problem>> {
+        let work = self.until_cancelled(token, work);
+        async { work.await.unwrap_or_else(|| Err(Failure::interrupted().into())) }
+    }
+}

@@ -1,0 +1,123 @@
+//! The source of a fleet: fetches one branch for all clusters that follow it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::runtime::Runtime;
+use super::signal::{Receiver, Signal};
+use crate::model::{Revision, utc};
+use crate::operation::Failure;
+use crate::promotion::Branch;
+
+use super::promoter::Promoter;
+
+/// The shortest time between two fetches, so that a burst of webhooks is answered together.
+const FETCH_PAUSE: Duration = Duration::from_secs(1);
+
+/// One branch of one repository.
+pub struct Source {
+    poll: Duration,
+    /// How many fetches were requested.
+    requests: Signal<u64>,
+    fetched: Signal<Fetched>,
+}
+
+/// The result of the fetches so far.
+#[derive(Clone, Debug, Default)]
+pub struct Fetched {
+    /// As of the last fetch that succeeded.
+    pub branch: Arc<Branch>,
+    /// When that fetch ended; RFC 3339.
+    pub at: Option<String>,
+    /// Since when fetches have been failing, as RFC 3339, and why.
+    pub failure: Option<(String, Failure)>,
+    /// The number of the last request that a fetch has answered.
+    pub answered: u64,
+}
+
+impl Source {
+    /// Returns a source that has not been fetched.
+    pub fn new(poll: Duration) -> Source {
+        Source {
+            poll,
+            requests: Signal::new(0),
+            fetched: Signal::default(),
+        }
+    }
+
+    /// Requests a fetch, and returns the number of the request.
+    pub fn request(&self) -> u64 {
+        self.requests.modify(|requests| *requests += 1);
+        *self.requests.get()
+    }
+
+    /// Requests a fetch, and waits for its result.
+    pub async fn refresh(&self) -> Fetched {
+        let (number, mut fetched) = (self.request(), self.fetched.subscribe());
+        while fetched.take().answered < number {
+            fetched.changed().await;
+        }
+        self.fetched()
+    }
+
+    /// Returns the result of the fetches so far.
+    pub fn fetched(&self) -> Fetched {
+        self.fetched.get().clone()
+    }
+
+    pub(super) fn subscribe(&self) -> Receiver<Fetched> {
+        self.fetched.subscribe()
+    }
+
+    /// Fetches at each poll and on request, until `cancel` is cancelled. `fetch` gets the known tip, and returns the
+    /// branch if that has moved.
+    pub async fn run<R: Runtime, F: Future<Output = Result<Option<Branch>, Failure>>>(
+        &self,
+        (runtime, promoter): (&R, &Promoter),
+        fetch: impl Fn(Option<Revision>) -> F,
+        cancel: &R::Cancel,
+    ) {
+        let (mut requests, mut retry) = (self.requests.subscribe(), FETCH_PAUSE);
+        while !runtime.is_cancelled(cancel) {
+            let (began, mut next) = (runtime.now(), self.fetched());
+            next.answered = *requests.take();
+            let result = fetch(next.branch.tip().cloned()).await;
+            if runtime.is_cancelled(cancel) {
+                return;
+            }
+            let before = next.failure.take();
+            match result {
+                Ok(branch) => {
+                    (next.branch, next.at) = (branch.map_or(next.branch, Arc::new), Some(utc(runtime.time())))
+                }
+                Err(failure) => {
+                    if before
+                        .as_ref()
+                        .is_none_or(|(_, before)| before.message != failure.message)
+                    {
+                        runtime.warn(&format!("git fetch failed: {}", failure.message));
+                    }
+                    next.failure = Some((
+                        before.map_or_else(|| utc(runtime.time()), |(since, _)| since),
+                        failure,
+                    ));
+                }
+            }
+            retry = if next.failure.is_some() {
+                (retry * 2).min(self.poll)
+            } else {
+                FETCH_PAUSE
+            };
+            let pause = if next.failure.is_some() { retry } else { self.poll };
+            promoter.follow(&next.branch);
+            self.fetched.set(next);
+            let waiting = async {
+                runtime.within(pause, requests.changed()).await;
+                runtime
+                    .sleep(FETCH_PAUSE.saturating_sub(runtime.since(began)))
+                    .await;
+            };
+            runtime.until_cancelled(cancel, waiting).await;
+        }
+    }
+}

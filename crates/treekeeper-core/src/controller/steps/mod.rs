@@ -1,0 +1,165 @@
+//! The step after the write: reloads Solr and runs `[[after_sync]]` commands, and records what is owed or refused.
+//!
+//! All progress is in the cluster, so the daemon or any later sync can finish what a killed process has left. A verdict
+//! is stored before the record of its steps is deleted, so no commit passes in between.
+
+mod results;
+
+use std::time::Duration;
+
+use super::link::ClusterClient;
+use super::runtime::Runtime;
+use super::service::{Cancel, Round, Service, Session};
+use super::store::{follow_ups, ledger};
+use crate::exchange::Client;
+use crate::model::ClusterVersion;
+use crate::model::cluster::ClusterReading;
+use crate::model::follow_up::{CLAIM_PATH, FollowUps, Owed, Step, StepResult};
+use crate::model::history::Kind;
+use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
+use crate::promotion::{Ledger, Verdict};
+use crate::report::problem::Problem;
+
+pub use results::{commit_of, drop_owed};
+
+/// The pause between two automatic attempts.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// How long a command waits for another process that holds the claim.
+const CLAIM_WAIT: Duration = Duration::from_secs(15 * 60);
+const CLAIM_POLL: Duration = Duration::from_millis(100);
+
+/// How often the steps begin again because another operation has written meanwhile.
+const ROUNDS_MAX: usize = 3;
+
+/// The steps of one cluster, on one session.
+pub(super) struct Steps<'a, S: Service> {
+    pub service: &'a S,
+    pub session: &'a Session<S>,
+    pub updates: &'a S::Updates,
+    pub cancel: &'a Cancel<S>,
+}
+
+impl<S: Service> Steps<'_, S> {
+    /// Runs the steps that are owed after an operation, then its optional commands, and adds the result to its receipt.
+    pub async fn after(&self, receipt: &mut Receipt) {
+        if self.service.rules().has_steps {
+            let settled = self.settle(receipt, CLAIM_WAIT).await;
+            receipt.follow_up.end = settled.unwrap_or_else(|problem| {
+                FollowUpEnd::Owed(format!("a reload may be owed: {}", problem.message()))
+            });
+        }
+        if matches!(receipt.outcome, Outcome::Applied) {
+            let ran = self.service.run_optional(receipt).await;
+            if let Err(problem) = results::log_optional(self.session, receipt, &ran).await {
+                let why = problem.message();
+                receipt
+                    .warnings
+                    .push(format!("cannot record the result of [[after_sync]]: {why}"));
+            }
+        }
+    }
+
+    /// Runs the owed steps unless another process does, or the last attempt was a moment ago.
+    ///
+    /// # Errors
+    /// NoAuth, a lost session.
+    pub async fn retry(&self, stored: &FollowUps) -> Result<Option<Receipt>, Problem> {
+        let attempt = stored.owed.as_ref().and_then(|owed| owed.attempt.as_ref());
+        let age = attempt.and_then(|it| Duration::try_from(self.session.time().duration_since(it.at)).ok());
+        if age.is_some_and(|age| age < RETRY_PAUSE) || self.session.stat(CLAIM_PATH).await?.is_some() {
+            return Ok(None);
+        }
+        let mut receipt = Receipt::default();
+        receipt.follow_up.end = self.settle(&mut receipt, Duration::ZERO).await?;
+        Ok(Some(receipt))
+    }
+
+    async fn settle(&self, receipt: &mut Receipt, patience: Duration) -> Result<FollowUpEnd, Problem> {
+        let runtime = self.service.runtime();
+        let began = runtime.now();
+        loop {
+            let stored = follow_ups::read(self.session).await?;
+            let Some(owed) = stored.due(None) else {
+                return Ok(results::end_by_others(&stored, receipt));
+            };
+            if follow_ups::claim(self.session, &self.service.rules().actor).await? {
+                break;
+            }
+            let waited = self
+                .service
+                .show_wait(self.updates, "waiting for another reload", CLAIM_POLL);
+            if runtime.since(began) >= patience
+                || runtime.until_cancelled(self.cancel, waited).await.is_none()
+            {
+                return Ok(FollowUpEnd::Owed(format!(
+                    "{owed}; another process has claimed it"
+                )));
+            }
+        }
+        let end = self.run_claimed(receipt).await;
+        self.session.delete(CLAIM_PATH).await?;
+        end
+    }
+
+    async fn run_claimed(&self, receipt: &mut Receipt) -> Result<FollowUpEnd, Problem> {
+        for _ in 0..ROUNDS_MAX {
+            let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
+            let stored = follow_ups::read(self.session).await?;
+            let (Some(due), Some(owed), None) =
+                (ledger.due_follow_ups(&stored), &stored.owed, &stored.unreadable)
+            else {
+                return Ok(without_attempt(&ledger, &stored, receipt));
+            };
+            // The commit's own reload may have seen a hand edit, which this heal has reverted.
+            let is_watched = ledger.current_verdict().is_some_and(Verdict::is_new_deployment);
+            let owed = &Owed {
+                deploys: owed.deploys || (is_watched && matches!(owed.kind, Kind::Heal | Kind::Repair)),
+                ..owed.clone()
+            };
+            let running = self
+                .service
+                .runtime()
+                .until_cancelled(self.cancel, self.run(owed, &cluster, receipt));
+            let Some(round) = running.await else {
+                return Ok(FollowUpEnd::Owed(format!("interrupted; {due}")));
+            };
+            // The steps may have seen the files of a newer operation, which then takes them over.
+            let after = self.session.read_cluster(Depth::Versions).await?;
+            let is_same = after.current() == cluster.current()
+                && after.state.is_applying() == cluster.state.is_applying();
+            if is_same && follow_ups::read(self.session).await?.records == stored.records {
+                return results::record(self, (&stored, owed), cluster.current(), round).await;
+            }
+        }
+        Ok(FollowUpEnd::Owed(
+            "a reload is owed: other operations kept writing while it ran".to_owned(),
+        ))
+    }
+
+    async fn run(&self, owed: &Owed, cluster: &ClusterReading, receipt: &mut Receipt) -> Round {
+        let obstacle = match cluster.version() {
+            Ok(ClusterVersion::Stop) => Some("the cluster is stopped"),
+            _ => cluster.state.is_applying().then_some("a sync is incomplete"),
+        };
+        if let Some(why) = obstacle {
+            let waiting = |step: &Step| (step.clone(), StepResult::NoVerdict(why.to_owned()));
+            return Round {
+                results: owed.steps.iter().map(waiting).collect(),
+                is_fix: false,
+            };
+        }
+        self.service
+            .run_steps((self.session, self.updates), (owed, cluster), receipt)
+            .await
+    }
+}
+
+/// Returns the end of steps that are not to be run: they are done, unknown, or refused for the deployed commit.
+fn without_attempt(ledger: &Ledger, stored: &FollowUps, receipt: &Receipt) -> FollowUpEnd {
+    match (ledger.due_follow_ups(stored), ledger.current_verdict()) {
+        (Some(due), _) => FollowUpEnd::Owed(due),
+        (None, Some(failed)) if stored.owed.is_some() => FollowUpEnd::Refused(failed.sentence()),
+        (None, _) => results::end_by_others(stored, receipt),
+    }
+}

@@ -1,0 +1,205 @@
+//! Stores the results of steps: in the verdict, in the log of failures, and in the record of what stays owed.
+
+use crate::controller::link::ClusterClient;
+use crate::controller::service::{Round, Service};
+use crate::controller::store::{follow_ups, ledger};
+use crate::model::follow_up::{Attempt, FailureLog, FollowUps, Owed, Step, StepFailure, StepResult};
+use crate::model::history::Kind;
+use crate::model::{DataVersion, Revision};
+use crate::operation::{FollowUpEnd, Receipt, Timestamp};
+use crate::promotion::{Ledger, OnFailure, VerdictState};
+use crate::report::problem::Problem;
+
+use super::Steps;
+
+/// Gives up every owed step, and clears the failures from the status; returns a sentence about that.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> {
+    let stored = follow_ups::read(session).await?;
+    if !stored.records.is_empty() {
+        // The ledger notes that the commit was not loaded, so that no rollback chooses it.
+        ledger::update(session, |_, _| {}).await?;
+    }
+    for path in &stored.records {
+        session.delete(path).await?;
+    }
+    log(session, |log| {
+        log.failures.iter_mut().for_each(|it| it.is_open = false)
+    })
+    .await?;
+    let names: Vec<String> = stored
+        .owed
+        .iter()
+        .flat_map(|it| &it.steps)
+        .map(Step::name)
+        .collect();
+    Ok(match stored.records.len() {
+        0 => "No reload was owed.".to_owned(),
+        _ if names.is_empty() => "Dropped the owed steps.".to_owned(),
+        _ => format!("Dropped {}.", names.join(", ")),
+    })
+}
+
+/// Stores the results of an attempt, made while the cluster had `commit`.
+pub(super) async fn record(
+    steps: &Steps<'_, impl Service>,
+    (stored, owed): (&FollowUps, &Owed),
+    commit: Option<Revision>,
+    Round { results, is_fix }: Round,
+) -> Result<FollowUpEnd, Problem> {
+    let session = steps.session;
+    let worst = results.iter().map(|(_, result)| result).max().cloned();
+    let failed = match (commit.as_ref().filter(|_| owed.deploys), &worst) {
+        (Some(commit), Some(StepResult::Refused(reason))) => refuse(steps, owed, commit, reason).await?,
+        (Some(commit), _) if is_fix => {
+            ledger::update(session, |ledger, _| ledger.note_fix(commit)).await?;
+            None
+        }
+        _ => None,
+    };
+    let note = |log: &mut FailureLog| {
+        for (step, result) in &results {
+            note(
+                log,
+                (step.name(), result),
+                &owed.sync_ids,
+                (commit.clone(), session.time()),
+            );
+        }
+    };
+    log(session, note).await?;
+
+    let stays = |result: &StepResult| match result {
+        StepResult::NoVerdict(why) => Some(why.clone()),
+        StepResult::Refused(why) => failed.as_ref().map(|_| why.clone()),
+        StepResult::Done | StepResult::BrokenBefore(_) => None,
+    };
+    let left = results.iter().filter(|(_, result)| stays(result).is_some());
+    // A step without a verdict sorts before a refused one.
+    let mildest = left.clone().map(|(_, result)| result).min();
+    let left = Owed {
+        steps: left.map(|(step, _)| step.clone()).collect(),
+        attempt: mildest.map(|result| Attempt {
+            at: session.time(),
+            reason: stays(result).unwrap_or_default(),
+            refused: commit
+                .clone()
+                .filter(|_| matches!(result, StepResult::Refused(_))),
+        }),
+        ..owed.clone()
+    };
+    let left = replace(session, &stored.records, left).await?;
+    Ok(match (worst, left.due(None)) {
+        (Some(StepResult::Refused(reason)), _) => FollowUpEnd::Refused(failed.unwrap_or(reason)),
+        (_, Some(due)) => FollowUpEnd::Owed(due),
+        (Some(StepResult::BrokenBefore(_)), None) => FollowUpEnd::Done,
+        (_, None) => {
+            if let Some(commit) = &commit {
+                ledger::update(session, |ledger, _| ledger.note_loaded(commit)).await?;
+            }
+            FollowUpEnd::Done
+        }
+    })
+}
+
+/// Fails the commit if it is to blame; returns the sentence of its verdict if that has failed.
+async fn refuse(
+    steps: &Steps<'_, impl Service>,
+    owed: &Owed,
+    commit: &Revision,
+    reason: &str,
+) -> Result<Option<String>, Problem> {
+    let on_failure = match owed.kind {
+        Kind::Sync | Kind::Forced => steps.service.rules().on_refusal,
+        _ => Some(OnFailure::Report),
+    };
+    let refuse = |ledger: &mut Ledger, _: &_| ledger.refuse(commit, reason, on_failure);
+    let (ledger, _) = ledger::update(steps.session, refuse).await?;
+    // A commit that has replaced this one at the last moment may have the same files.
+    let is_to_blame = |state| matches!(state, VerdictState::Failed | VerdictState::Superseded);
+    let verdict = ledger.verdict(commit).filter(|it| is_to_blame(it.state));
+    Ok(verdict.map(|_| format!("{commit:.12} failed: {reason}")))
+}
+
+/// Replaces records by one, or by none if it has no steps.
+async fn replace(session: &impl ClusterClient, records: &[String], left: Owed) -> Result<FollowUps, Problem> {
+    let (mut kept, mut obsolete) = (FollowUps::default(), records);
+    if let Some((newest, older)) = records.split_last().filter(|_| !left.steps.is_empty()) {
+        session.set(newest, &left.to_bytes(), DataVersion(-1)).await?;
+        (kept.owed, obsolete) = (Some(left), older);
+    }
+    for path in obsolete {
+        session.delete(path).await?;
+    }
+    Ok(kept)
+}
+
+/// Records the results of optional commands: each is a step's name with the reason of its failure.
+pub(super) async fn log_optional(
+    session: &impl ClusterClient,
+    receipt: &Receipt,
+    results: &[(String, Option<String>)],
+) -> Result<(), Problem> {
+    if results.is_empty() {
+        return Ok(());
+    }
+    let sync_ids = Vec::from_iter(receipt.follow_up.sync_id.clone());
+    let change = |log: &mut FailureLog| {
+        for (step, failure) in results {
+            let result = failure.clone().map_or(StepResult::Done, StepResult::BrokenBefore);
+            note(
+                log,
+                (step.clone(), &result),
+                &sync_ids,
+                (commit_of(receipt), session.time()),
+            );
+        }
+    };
+    log(session, change).await
+}
+
+/// Returns the commit that is deployed after an operation.
+pub fn commit_of(receipt: &Receipt) -> Option<Revision> {
+    let synced = receipt.stays_at.clone().or(receipt.revision.clone());
+    synced.or_else(|| receipt.from.as_ref()?.revision())
+}
+
+/// Returns how the steps of an operation ended that another process has run.
+pub(super) fn end_by_others(stored: &FollowUps, receipt: &Receipt) -> FollowUpEnd {
+    let is_own = |id: &String| Some(id) == receipt.follow_up.sync_id.as_ref();
+    let mut failures = stored.log.failures.iter();
+    let refusal = failures.find(|it| it.is_refusal && it.sync_ids.iter().any(is_own));
+    refusal.map_or(FollowUpEnd::Done, |it| FollowUpEnd::Refused(it.to_string()))
+}
+
+fn note(
+    log: &mut FailureLog,
+    (step, result): (String, &StepResult),
+    sync_ids: &[String],
+    (commit, at): (Option<Revision>, Timestamp),
+) {
+    match result {
+        StepResult::Done => log.close(&step),
+        StepResult::NoVerdict(_) => {}
+        StepResult::BrokenBefore(reason) | StepResult::Refused(reason) => log.add(StepFailure {
+            sync_ids: sync_ids.to_vec(),
+            commit,
+            step,
+            reason: reason.clone(),
+            at,
+            is_refusal: matches!(result, StepResult::Refused(_)),
+            is_open: true,
+        }),
+    }
+}
+
+async fn log(session: &impl ClusterClient, change: impl Fn(&mut FailureLog)) -> Result<(), Problem> {
+    if follow_ups::update_failures(session, change).await? {
+        return Ok(());
+    }
+    Err(Problem::busy(
+        "other clients kept changing the log of failed reloads",
+    ))
+}

@@ -1,0 +1,73 @@
+//! Reads the records of owed steps and the log of failed ones, and holds the claim on them.
+
+use crate::controller::link::ClusterClient;
+use crate::exchange::{Kind, Mode, write_own};
+use crate::model::cluster::OWN_PATH;
+use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use crate::report::problem::Problem;
+
+/// Attempts when other clients write the log at the same time.
+const TRIES_MAX: usize = 8;
+
+/// Reads the follow-ups of a cluster, in one request if it has none.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn read(session: &impl ClusterClient) -> Result<FollowUps, Problem> {
+    let (mut stored, mut records) = (FollowUps::default(), Vec::new());
+    for name in session.children(OWN_PATH).await? {
+        let path = format!("{OWN_PATH}/{name}");
+        if path != FAILURES_PATH && !path.starts_with(OWED_PREFIX) {
+            continue;
+        }
+        match session.get(&path).await? {
+            Some(node) if path == FAILURES_PATH => {
+                stored.log = serde_json::from_slice(&node.data).unwrap_or_default()
+            }
+            node => records.extend(node.map(|node| (node.stat.czxid, path, node.data))),
+        }
+    }
+    records.sort_by_key(|(created, ..)| *created);
+    for (_, path, data) in records {
+        stored.add_record(path, &data);
+    }
+    Ok(stored)
+}
+
+/// Changes the log of failed steps; returns false if other clients were faster every time.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn update_failures(
+    session: &impl ClusterClient,
+    change: impl Fn(&mut FailureLog),
+) -> Result<bool, Problem> {
+    for _ in 0..TRIES_MAX {
+        let node = session.get(FAILURES_PATH).await?;
+        let before = node
+            .as_ref()
+            .and_then(|node| serde_json::from_slice(&node.data).ok());
+        let before: FailureLog = before.unwrap_or_default();
+        let mut log = before.clone();
+        change(&mut log);
+        let version = node.map(|node| node.stat.data_version());
+        if log == before || write_own(session, FAILURES_PATH, &log.to_bytes(), version).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Claims the owed steps until [`CLAIM_PATH`] is deleted or the session ends; returns whether this session has them.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn claim(session: &impl ClusterClient, actor: &str) -> Result<bool, Problem> {
+    let created = session.create(CLAIM_PATH, actor.as_bytes(), Kind::Own(Mode::Ephemeral));
+    if created.await?.is_some() {
+        return Ok(true);
+    }
+    // A request that is repeated after a broken connection finds its own znode.
+    let stat = session.stat(CLAIM_PATH).await?;
+    Ok(stat.is_some_and(|stat| stat.ephemeral_owner == session.id()))
+}

@@ -1,0 +1,132 @@
+//! Reads and writes the verdicts and approvals of a cluster.
+
+use super::follow_ups;
+use crate::code::Code;
+use crate::controller::link::ClusterClient;
+use crate::exchange::write_own;
+use crate::model::DataVersion;
+use crate::model::cluster::ClusterReading;
+use crate::model::history::{self, Entry, HISTORY_PATH};
+use crate::operation::Depth;
+use crate::promotion::{LEDGER_PATH, Ledger, VerdictState};
+use crate::report::problem::Problem;
+
+/// Attempts when other clients write at the same time.
+const TRIES_MAX: usize = 8;
+
+/// A ledger as it is stored.
+///
+/// It must be read before the cluster: compared with an older reading, its newest commit would seem rolled back.
+pub struct Stored(Option<(Ledger, DataVersion)>);
+
+impl Stored {
+    /// Reads the ledger.
+    ///
+    /// # Errors
+    /// Data that is not a ledger; NoAuth, a lost session.
+    pub async fn read(session: &impl ClusterClient) -> Result<Stored, Problem> {
+        let Some(node) = session.get(LEDGER_PATH).await? else {
+            return Ok(Stored(None));
+        };
+        let ledger = Ledger::read(&node.data).map_err(|reason| {
+            Problem::error(format!("cannot read {LEDGER_PATH}: {reason}"))
+                .with_code(Code::SERVER_REFUSED)
+                .with_hint(format!(
+                    "delete {LEDGER_PATH}; the cluster then forgets its verdicts and approvals"
+                ))
+        })?;
+        Ok(Stored(Some((ledger, node.stat.data_version()))))
+    }
+
+    /// Returns the ledger with the cluster's commit recorded in it.
+    ///
+    /// # Errors
+    /// A lost session.
+    pub async fn followed(
+        &self,
+        session: &impl ClusterClient,
+        cluster: &ClusterReading,
+    ) -> Result<Ledger, Problem> {
+        let mut ledger = self
+            .0
+            .as_ref()
+            .map_or_else(|| Ledger::first(cluster), |(ledger, _)| ledger.clone());
+        let is_deployed = ledger
+            .unrecorded(cluster)
+            .is_some_and(|new| Some(new) == cluster.deployed());
+        let last = cluster
+            .history
+            .iter()
+            .flatten()
+            .next_back()
+            .filter(|_| is_deployed);
+        let entry = match last {
+            Some(number) => {
+                session
+                    .get_permitted(&format!("{HISTORY_PATH}/{}", history::name(*number)))
+                    .await?
+            }
+            None => None,
+        };
+        let has_changed_acls =
+            entry.is_some_and(|node| Entry::read(&node.data).is_ok_and(|entry| entry.acls > 0));
+        ledger.follow(cluster, has_changed_acls, session.time());
+        if ledger
+            .current_verdict()
+            .is_some_and(|it| it.state == VerdictState::Watching)
+        {
+            // A record is created with its commit, so it must be read after the cluster.
+            ledger.note_follow_ups(&follow_ups::read(session).await?);
+        }
+        Ok(ledger)
+    }
+
+    /// Returns whether exactly this ledger is stored.
+    pub fn is(&self, ledger: &Ledger) -> bool {
+        self.0.as_ref().is_some_and(|(stored, _)| stored == ledger)
+    }
+}
+
+/// Reads the ledger as it is stored; `None` if there is none, or it may not be read.
+///
+/// # Errors
+/// Data that is not a ledger; a lost session.
+pub async fn stored(session: &impl ClusterClient) -> Result<Option<Ledger>, Problem> {
+    match Stored::read(session).await {
+        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(None),
+        read => Ok(read?.0.map(|(ledger, _)| ledger)),
+    }
+}
+
+/// Reads a cluster and its ledger, and writes nothing.
+///
+/// # Errors
+/// See [`Stored::read`].
+pub async fn read(session: &impl ClusterClient) -> Result<(Ledger, ClusterReading), Problem> {
+    let stored = Stored::read(session).await?;
+    let cluster = session.read_cluster(Depth::Permitted).await?;
+    Ok((stored.followed(session, &cluster).await?, cluster))
+}
+
+/// Records the cluster's commit in its ledger, applies `change`, and stores the result if it differs.
+///
+/// # Errors
+/// See [`Stored::read`]; other clients that are faster every time.
+pub async fn update(
+    session: &impl ClusterClient,
+    change: impl Fn(&mut Ledger, &ClusterReading),
+) -> Result<(Ledger, ClusterReading), Problem> {
+    for _ in 0..TRIES_MAX {
+        let stored = Stored::read(session).await?;
+        let cluster = session.read_cluster(Depth::Permitted).await?;
+        let mut ledger = stored.followed(session, &cluster).await?;
+        change(&mut ledger, &cluster);
+        let version = stored.0.as_ref().map(|(_, version)| *version);
+        if stored.is(&ledger) || write_own(session, LEDGER_PATH, &ledger.to_bytes(), version).await? {
+            return Ok((ledger, cluster));
+        }
+    }
+    Err(Problem::busy(format!(
+        "other clients changed {LEDGER_PATH} {TRIES_MAX} times in a row"
+    )))
+}

@@ -1,0 +1,89 @@
+//! Reads and writes the pauses that every daemon of a cluster obeys.
+
+use crate::code::Code;
+use crate::controller::link::ClusterClient;
+use crate::exchange::write_own;
+use crate::model::ZnodePath;
+use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
+use crate::operation::Timestamp;
+use crate::reconciler::{HEALS_PATH, Heals};
+use crate::report::problem::Problem;
+
+/// Attempts when others pause at the same time.
+const TRIES_MAX: usize = 5;
+
+/// Returns the pauses of a cluster.
+///
+/// # Errors
+/// Data that are none of ours; NoAuth, a lost session.
+pub async fn pauses(session: &impl ClusterClient) -> Result<Pauses, Problem> {
+    match session.get(PAUSES_PATH).await? {
+        Some(node) => read(&node.data),
+        None => Ok(Pauses::default()),
+    }
+}
+
+/// Replaces the pauses by what `change` makes of them, and returns the replaced ones.
+///
+/// # Errors
+/// Too many pauses; NoAuth, a lost session.
+pub async fn update(
+    session: &impl ClusterClient,
+    change: impl Fn(&Pauses) -> Pauses,
+) -> Result<Pauses, Problem> {
+    for _ in 0..TRIES_MAX {
+        let found = session.get(PAUSES_PATH).await?;
+        let (kept, version) = match &found {
+            Some(node) => (read(&node.data)?, Some(node.stat.data_version())),
+            None => (Pauses::default(), None),
+        };
+        let pauses = change(&kept);
+        if pauses.of_operators() > PAUSES_MAX.max(kept.of_operators()) {
+            return Err(Problem::refused(format!(
+                "the limit of {PAUSES_MAX} pauses is reached"
+            )));
+        }
+        if write_own(session, PAUSES_PATH, &pauses.to_bytes(), version).await? {
+            return Ok(kept);
+        }
+    }
+    Err(Problem::busy(format!(
+        "other clients changed {PAUSES_PATH} {TRIES_MAX} times in a row"
+    )))
+}
+
+/// Returns the subtrees whose healing is paused.
+///
+/// # Errors
+/// A lost session.
+pub async fn paused(session: &impl ClusterClient) -> Result<Vec<ZnodePath>, Problem> {
+    let [pauses] = session.get_all_permitted([PAUSES_PATH]).await?;
+    Ok(unhealed(&pauses, session.time()))
+}
+
+/// Returns the subtrees whose healing is paused or contested: a daemon's syncs leave their drift alone.
+///
+/// # Errors
+/// A lost session.
+pub async fn held(session: &impl ClusterClient) -> Result<Vec<ZnodePath>, Problem> {
+    let [pauses, heals] = session.get_all_permitted([PAUSES_PATH, HEALS_PATH]).await?;
+    Ok([
+        unhealed(&pauses, session.time()),
+        Heals::contested(&heals, session.time()),
+    ]
+    .concat())
+}
+
+fn unhealed(pauses: &[u8], now: Timestamp) -> Vec<ZnodePath> {
+    let pauses = Pauses::read(pauses).unwrap_or_default();
+    let all = pauses.healing_until(now).map(|_| ZnodePath::root());
+    pauses.unhealed(now).into_iter().chain(all).collect()
+}
+
+fn read(data: &[u8]) -> Result<Pauses, Problem> {
+    Pauses::read(data).map_err(|reason| {
+        Problem::error(format!("cannot read {PAUSES_PATH}: {reason}"))
+            .with_code(Code::SERVER_REFUSED)
+            .with_hint(format!("delete {PAUSES_PATH}: it contains only pauses"))
+    })
+}

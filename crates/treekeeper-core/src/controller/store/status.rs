@@ -1,0 +1,72 @@
+//! Reads the parts of a cluster's status, as far as ACLs permit.
+
+use crate::code::Code;
+use crate::controller::link::ClusterClient;
+use crate::model::ZnodePath;
+use crate::model::cluster::{ClusterReading, LockStyle};
+use crate::model::follow_up::FollowUps;
+use crate::model::lock_queue::Contender;
+use crate::model::pauses::Pause;
+use crate::model::remedy::Look;
+use crate::operation::Depth;
+use crate::report::drift::Compared;
+use crate::report::problem::{Kind, Problem};
+
+/// Reads what may be read of the cluster, and the candidates of a lock.
+///
+/// # Errors
+/// NoAuth, a lost session.
+pub async fn look<C: ClusterClient>(
+    session: &C,
+    lock: LockStyle,
+) -> Result<(ClusterReading, Vec<Contender>), Problem> {
+    let mut cluster = session.read_cluster(Depth::Permitted).await?;
+    let contenders = match session.contenders(lock).await {
+        Err(error) if C::is_denied(&error) => {
+            cluster
+                .denied
+                .extend(C::denied_path(&error).and_then(ZnodePath::of_server));
+            Vec::new()
+        }
+        contenders => contenders?,
+    };
+    Ok((cluster, contenders))
+}
+
+/// Reads what daemons don't do for a while; nothing where that may not be read.
+///
+/// # Errors
+/// Data that are none of ours; a lost session.
+pub async fn pauses(session: &impl ClusterClient) -> Result<Vec<Pause>, Problem> {
+    match super::pauses::pauses(session).await {
+        Ok(pauses) => Ok(pauses.lasting(session.time()).cloned().collect()),
+        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(Vec::new()),
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Reads the steps that are owed or have failed; nothing where that may not be read.
+///
+/// # Errors
+/// A lost session.
+pub async fn follow_ups(session: &impl ClusterClient) -> Result<FollowUps, Problem> {
+    match super::follow_ups::read(session).await {
+        Err(problem) if problem.kind == Kind::Denied => Ok(FollowUps::default()),
+        read => read,
+    }
+}
+
+/// Returns the deployed commit, to compare the live tree with.
+///
+/// # Errors
+/// No commit is deployed, or only partly; NoAuth, a lost session.
+pub async fn deployed(session: &impl ClusterClient) -> Result<Compared, Problem> {
+    let cluster = session.read_cluster(Depth::Versions).await?;
+    Compared::of(&cluster).map_err(|reason| {
+        Problem::absent(format!(
+            "there is no commit to compare the live tree with: {reason}"
+        ))
+        .with_code(Code::NOTHING_TO_COMPARE)
+        .with_remedy(Look::Plan)
+    })
+}

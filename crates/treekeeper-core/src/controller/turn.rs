@@ -1,0 +1,115 @@
+//! Claims a turn of `max_parallel` in a majority of the stage's witnesses, before a sync starts.
+//!
+//! A cluster first stores its claim and then reads all claims again, so the last of several that race sees the others.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+
+use super::admission;
+use super::link::{ClusterClient, Link};
+use super::request::SyncRequest;
+use super::service::{Service, Session};
+use super::store::ledger;
+use crate::model::Revision;
+use crate::promotion::{Aim, Facts, Ledger, Member, StageRecord, Turn, Wait};
+
+/// Claims the turn of a request that its stage has admitted, or withholds the commit; `facts` get the claims that were read.
+pub async fn claim<S: Service>(
+    service: &S,
+    facts: &mut Facts,
+    stage: &StageRecord,
+    request: &mut SyncRequest,
+) {
+    let commit = request.revision.as_deref().and_then(Revision::parse);
+    let (Some(commit), Some(member)) = (commit, facts.member(&stage.cluster).cloned()) else {
+        return;
+    };
+    if !request.admission.withheld.is_empty() || !facts.needs_claim(&member, &commit) {
+        return;
+    }
+    let turn = Turn {
+        commit: commit.clone(),
+        cluster: member.name.clone(),
+    };
+    let witnesses: Vec<Member> = facts.witnesses(&member).into_iter().cloned().collect();
+    // Of two witnesses, none could be lost if both were needed.
+    let needed = witnesses.len().div_ceil(2);
+    let (reachable, others): (Vec<_>, Vec<_>) = witnesses.iter().partition(|it| it.unreachable.is_none());
+    let mut links = Vec::new();
+    for group in [reachable, others] {
+        if links.len() < needed {
+            let store = |witness| update(service, witness, |ledger| facts.claim(ledger, &turn));
+            links.extend(join_all(group.into_iter().map(store)).await.into_iter().flatten());
+        }
+    }
+    let read = join_all(links.into_iter().map(async |(name, link)| {
+        let stored = ledger::stored(link.session()).await;
+        link.close().await;
+        Some((name, stored.ok()??.turns))
+    }));
+    let mut confirmed = 0;
+    for (name, turns) in read.await.into_iter().flatten() {
+        confirmed += usize::from(turns.contains(&turn));
+        for witness in facts.members.iter_mut().filter(|it| it.name == name) {
+            Arc::make_mut(&mut witness.standing.ledger)
+                .turns
+                .clone_from(&turns);
+        }
+    }
+    let unconfirmed = || Wait::Witnesses {
+        names: witnesses.iter().map(|it| it.name.clone()).collect(),
+    };
+    let wait = facts
+        .turn_wait(&member, &commit)
+        .or_else(|| (confirmed < needed).then(unconfirmed));
+    admission::aim_at(request, Aim { commit, wait }, Some(&stage.name));
+}
+
+/// Removes the claims of a cluster on commits that it never had, unless a sync is running there.
+pub async fn release<S: Service>(
+    service: &S,
+    facts: &Facts,
+    cluster: &str,
+    session: &Session<S>,
+) -> Option<()> {
+    let member = facts.member(cluster)?;
+    let is_unused = |own: &Ledger, it: &Turn| it.cluster == cluster && own.verdict(&it.commit).is_none();
+    let mut witnesses = facts.witnesses(member);
+    witnesses.retain(|it| {
+        let mut turns = it.standing.ledger.turns.iter();
+        turns.any(|turn| is_unused(&member.standing.ledger, turn))
+    });
+    if witnesses.is_empty() || !session.contenders(service.rules().lock).await.ok()?.is_empty() {
+        return None;
+    }
+    let (own, _) = ledger::read(session)
+        .await
+        .ok()
+        .filter(|(_, it)| !it.state.is_applying())?;
+    let remove = |witness| {
+        update(service, witness, |ledger| {
+            ledger.turns.retain(|it| !is_unused(&own, it))
+        })
+    };
+    let links = join_all(witnesses.into_iter().map(remove)).await;
+    join_all(links.into_iter().flatten().map(|(_, link)| link.close())).await;
+    Some(())
+}
+
+/// Changes the ledger of a witness, and returns its name and the session if that has succeeded.
+async fn update<S: Service>(
+    service: &S,
+    witness: &Member,
+    change: impl Fn(&mut Ledger),
+) -> Option<(String, S::Link)> {
+    let link = service.connect_to(&witness.name).await.ok()?;
+    if ledger::update(link.session(), |ledger, _| change(ledger))
+        .await
+        .is_err()
+    {
+        link.close().await;
+        return None;
+    }
+    Some((witness.name.clone(), link))
+}

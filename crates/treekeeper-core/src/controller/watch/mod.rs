@@ -1,0 +1,255 @@
+//! Watches a deployment, and stops or rolls back one that fails: for the daemon and for `sync --wait`.
+//!
+//! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
+
+mod response;
+
+use std::time::Duration;
+
+use self::response::ROLLBACKS_MAX;
+use super::link::Link;
+use super::runtime::Runtime;
+use super::service::{Cancel, Run, Service, ServiceRules, Session, Task};
+use super::steps::Steps;
+use super::store::{follow_ups, ledger};
+use crate::model::ClusterVersion;
+use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::promotion::{Due, HostsState, Ledger, RefusalResponse, Verdict, VerdictState, WatchRules};
+use crate::report::drift::{Compared, Drift};
+use crate::report::problem::Problem;
+
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The watch over one cluster.
+pub struct Watch<'a, S: Service> {
+    service: &'a S,
+    settings: ServiceRules,
+    rules: WatchRules,
+    cancel: &'a Cancel<S>,
+}
+
+/// The state of a watch after one step.
+pub struct Watched {
+    pub ledger: Ledger,
+    pub hosts: HostsState,
+    pub is_stopped: bool,
+    /// What the live tree is compared with, unless a sync is incomplete.
+    pub deployed: Option<Compared>,
+    /// The time until the next step; `None` if only a change in the cluster calls for one.
+    pub next: Option<Duration>,
+    /// The rollback that this step has applied.
+    pub rollback: Option<Box<Receipt>>,
+    /// The result of the owed steps, if this step has run them.
+    pub retried: Option<Box<Receipt>>,
+}
+
+impl<'a, S: Service> Watch<'a, S> {
+    /// Returns the watch of a service, if its deployments are watched; `cancel` ends its steps.
+    pub fn of(service: &'a S, cancel: &'a Cancel<S>) -> Option<Watch<'a, S>> {
+        let settings = service.rules();
+        Some(Watch {
+            service,
+            rules: settings.watch?,
+            settings,
+            cancel,
+        })
+    }
+
+    /// Reads the cluster, and runs the owed steps, the check or the response that is due.
+    ///
+    /// # Errors
+    /// A ledger that cannot be read or written, a stop that fails, a cancel.
+    pub async fn step(&self, link: &mut S::Link) -> Result<Watched, Problem> {
+        let session = &link.session().clone();
+        let stored = self.unless(follow_ups::read(session)).await?;
+        let seen = self.unless(self.record(session, |_, _| {})).await?;
+        let is_responding = seen.ledger.current_verdict().is_some_and(Verdict::is_responding);
+        let can_run = self.settings.has_steps && !is_responding;
+        if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
+            return self.judge(link, seen).await;
+        }
+        let (updates, _) = S::updates();
+        let steps = Steps {
+            service: self.service,
+            session,
+            updates: &updates,
+            cancel: self.cancel,
+        };
+        let retried = Box::pin(steps.retry(&stored)).await?.map(Box::new);
+        let seen = self.unless(self.record(session, |_, _| {})).await?;
+        let watched = self.judge(link, seen).await?;
+        Ok(Watched {
+            next: watched.next.into_iter().chain([RETRY_PAUSE]).min(),
+            retried,
+            ..watched
+        })
+    }
+
+    /// Ends a command's deployment: responds to a refusal, or passes a commit that only its hosts still had to confirm.
+    pub async fn conclude(&self, link: &mut S::Link, receipt: &mut Receipt) {
+        let is_refused = matches!(receipt.follow_up.end, FollowUpEnd::Refused(_));
+        let has_run = matches!(receipt.outcome, Outcome::Applied) || !receipt.follow_up.reloaded.is_empty();
+        let may_pass = has_run && !self.settings.has_probe && receipt.follow_up.end == FollowUpEnd::Done;
+        if !self.settings.has_steps || !(is_refused || may_pass) {
+            return;
+        }
+        if let Err(problem) = self.respond_to(link, receipt).await {
+            let why = problem.message();
+            receipt.warnings.push(format!(
+                "cannot complete the verdict; the next sync does that: {why}"
+            ));
+        }
+    }
+
+    async fn respond_to(&self, link: &mut S::Link, receipt: &mut Receipt) -> Result<(), Problem> {
+        let session = &link.session().clone();
+        let mut seen = self.unless(self.record(session, |_, _| {})).await?;
+        if receipt.follow_up.end == FollowUpEnd::Done {
+            return self.judge(link, seen).await.map(drop);
+        }
+        let mut commit = receipt.revision.clone();
+        // One more than the attempts at a rollback, for the decision that follows them.
+        for _ in 0..=ROLLBACKS_MAX {
+            if !seen.ledger.current_verdict().is_some_and(Verdict::is_responding) {
+                break;
+            }
+            commit.clone_from(&seen.ledger.current);
+            seen = self.judge(link, seen).await?;
+            receipt.follow_up.rollback = seen.rollback.take();
+        }
+        let verdict = commit.as_ref().and_then(|commit| seen.ledger.verdict(commit));
+        if let Some(failed) = verdict.filter(|it| it.state == VerdictState::Failed) {
+            let stopped = if seen.is_stopped {
+                "; the cluster is stopped"
+            } else {
+                ""
+            };
+            receipt.follow_up.end = FollowUpEnd::Refused(failed.sentence() + stopped);
+        }
+        Ok(())
+    }
+
+    /// Runs the check or the response that is due.
+    async fn judge(&self, link: &mut S::Link, seen: Watched) -> Result<Watched, Problem> {
+        let due = seen
+            .ledger
+            .due(&seen.hosts, &self.rules, self.service.runtime().time());
+        let Some(verdict) = seen.ledger.current_verdict() else {
+            return Ok(seen);
+        };
+        match due {
+            Due::CheckIn(Duration::ZERO) => Box::pin(self.run_check(link, &seen, verdict)).await,
+            Due::Response(begun) => {
+                let (passed, loaded) = (seen.ledger.last_good(), seen.ledger.last_loaded());
+                let target = match verdict.refusal() {
+                    Some(RefusalResponse::Default) => loaded,
+                    Some(RefusalResponse::Configured) => passed.or(loaded),
+                    None => passed,
+                };
+                self.respond(link, (verdict, target), begun).await
+            }
+            Due::CheckIn(_) | Due::Nothing => Ok(seen),
+        }
+    }
+
+    async fn run_check(
+        &self,
+        link: &mut S::Link,
+        seen: &Watched,
+        verdict: &Verdict,
+    ) -> Result<Watched, Problem> {
+        let began = self.service.runtime().now();
+        let result = self
+            .unless(async { Ok(self.service.check_health(&verdict.commit).await) })
+            .await?;
+        let differing = self.differing(link, seen, verdict).await;
+        let note = |ledger: &mut Ledger, hosts: &HostsState| {
+            // Otherwise another commit was deployed meanwhile, or another process has run this check.
+            if ledger.current_verdict() == Some(verdict) && ledger.rechecked() == seen.ledger.rechecked() {
+                let result = result.as_ref().copied().map_err(String::as_str);
+                ledger.note_differences(differing.as_deref().map_err(Problem::message));
+                ledger.note_check(
+                    (result, self.service.runtime().since(began)),
+                    hosts,
+                    &self.rules,
+                    self.service.runtime().time(),
+                );
+            }
+        };
+        self.unless(self.record(link.session(), note)).await
+    }
+
+    /// Returns the znodes that were written since the last pass and no longer hold the commit's values.
+    async fn differing(
+        &self,
+        link: &mut S::Link,
+        seen: &Watched,
+        verdict: &Verdict,
+    ) -> Result<Vec<String>, Problem> {
+        let proves_nothing = self.rules.required().is_zero() && !self.settings.is_in_stage;
+        if proves_nothing || !verdict.is_new_deployment() || seen.hosts != HostsState::Converged {
+            return Ok(Vec::new());
+        }
+        let written = self.service.written(&verdict.commit, seen.ledger.last_good());
+        let written = self.unless(written).await?;
+        let Some(subtree) = written.subtree() else {
+            return Ok(Vec::new());
+        };
+        let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
+        let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
+        let task = Task::Compare(deployed, Some(subtree).filter(|it| !it.is_root()));
+        let (updates, cancel) = (&S::updates().0, self.cancel);
+        let receipt = Box::pin(self.service.drive(
+            task,
+            &mut Run {
+                link,
+                updates,
+                cancel,
+            },
+        ))
+        .await;
+        match (Drift::measured(&receipt), &receipt.plan) {
+            (Drift::Unknown(why), _) => Err(Problem::error(why.to_string())),
+            (_, plan) => Ok(plan.iter().flat_map(|plan| written.differing(plan)).collect()),
+        }
+    }
+
+    fn unless<T>(
+        &self,
+        work: impl Future<Output = Result<T, Problem>>,
+    ) -> impl Future<Output = Result<T, Problem>> {
+        self.service.runtime().unless_cancelled(self.cancel, work)
+    }
+
+    async fn record(
+        &self,
+        session: &Session<S>,
+        change: impl Fn(&mut Ledger, &HostsState),
+    ) -> Result<Watched, Problem> {
+        let hosts_of =
+            |cluster: &_| HostsState::of(cluster, &self.settings.hosts, self.service.runtime().time());
+        let (ledger, cluster) = ledger::update(session, |ledger, cluster| {
+            let hosts = hosts_of(cluster);
+            change(ledger, &hosts);
+            ledger.note_hosts(&hosts, &self.rules);
+        })
+        .await?;
+        let hosts = hosts_of(&cluster);
+        let next = match ledger.due(&hosts, &self.rules, self.service.runtime().time()) {
+            Due::Nothing => None,
+            Due::CheckIn(time) => Some(time),
+            Due::Response(0) => Some(Duration::ZERO),
+            Due::Response(_) => Some(RETRY_PAUSE),
+        };
+        let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
+        Ok(Watched {
+            ledger,
+            hosts,
+            is_stopped,
+            deployed: Compared::of(&cluster).ok(),
+            next,
+            rollback: None,
+            retried: None,
+        })
+    }
+}

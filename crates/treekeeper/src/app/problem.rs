@@ -1,216 +1,9 @@
-//! Why a use case failed: the message, the kind that programs decide by, and the next steps.
+//! The errors of the adapters, as problems of use cases.
 
-use std::error::Error;
-use std::fmt;
-
-use treekeeper_core::code::Code;
-use treekeeper_core::model::remedy::Remedy;
-use treekeeper_core::operation::Failure;
-use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::line::{Word, of_failure};
-use treekeeper_core::report::remedies::{Command, sentences};
-use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
+pub use treekeeper_core::report::problem::{Kind, Problem};
 
 use crate::engine;
 use crate::git::GitError;
-use crate::zk::ZkError;
-
-/// The kind of a problem, which determines a command's exit code or a response's status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// It could not be done.
-    Error,
-    /// There is nothing that it is about.
-    Absent,
-    /// ZooKeeper doesn't let treekeeper do it.
-    Denied,
-    /// The request makes no sense.
-    Usage,
-    /// A rule forbids it.
-    Refused,
-    /// The cluster is stopped.
-    Stopped,
-    /// Another process does it.
-    Busy,
-    /// The outcome is unknown.
-    Unknown,
-}
-
-/// Why something was not done; printed once, at the edge.
-#[derive(Clone, Debug)]
-pub struct Problem {
-    pub kind: Kind,
-    failure: Failure,
-}
-
-impl Problem {
-    fn new(kind: Kind, message: impl Into<String>) -> Problem {
-        Problem {
-            kind,
-            failure: Failure::new(message),
-        }
-    }
-
-    /// Returns an ordinary error.
-    pub fn error(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Error, message)
-    }
-
-    /// Returns that there is nothing that a request is about.
-    pub fn absent(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Absent, message)
-    }
-
-    /// Returns a problem with the request itself.
-    pub fn usage(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Usage, message)
-    }
-
-    /// Returns a refusal by a rule.
-    pub fn refused(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Refused, message)
-    }
-
-    /// Returns a failure as a problem of this kind.
-    pub fn of(kind: Kind, failure: Failure) -> Problem {
-        Problem { kind, failure }
-    }
-
-    /// Returns a refusal because another process does the same.
-    pub fn busy(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Busy, message)
-    }
-
-    /// Returns a refusal by ALL STOP.
-    pub fn stopped(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Stopped, message).with_code(Code::STOPPED)
-    }
-
-    /// Returns an unknown outcome.
-    pub fn unknown(message: impl Into<String>) -> Problem {
-        Problem::new(Kind::Unknown, message).with_code(Code::OUTCOME_UNKNOWN)
-    }
-
-    /// Returns an unusable configuration.
-    pub fn configuration(message: impl Into<String>) -> Problem {
-        Problem::error(message).with_code(Code::CONFIGURATION)
-    }
-
-    /// Adds the code that `explain` describes.
-    pub fn with_code(mut self, code: Code) -> Problem {
-        self.failure = self.failure.with_code(code);
-        self
-    }
-
-    /// Adds a next step.
-    pub fn with_remedy(mut self, remedy: impl Into<Remedy>) -> Problem {
-        self.failure = self.failure.with_remedy(remedy);
-        self
-    }
-
-    /// Adds a next step in the caller's own words.
-    pub fn with_hint(self, words: impl Into<String>) -> Problem {
-        self.with_remedy(Remedy::said(words))
-    }
-
-    /// Puts the name of its subject before the message.
-    pub fn prefixed(mut self, subject: &str) -> Problem {
-        self.failure.message.insert_str(0, &format!("{subject}: "));
-        self
-    }
-
-    /// Adds the cause, for `Error::source`.
-    pub fn with_cause(mut self, cause: impl Error + Send + Sync + 'static) -> Problem {
-        self.failure = self.failure.with_cause(cause);
-        self
-    }
-
-    /// Returns the code that `explain` describes, if there is one.
-    pub fn code(&self) -> Option<Code> {
-        self.failure.code
-    }
-
-    /// Returns the message.
-    pub fn message(&self) -> &str {
-        &self.failure.message
-    }
-
-    /// Returns what a program is shown of it.
-    pub fn reply(&self) -> Reply<Messages> {
-        let outcome = match self.kind {
-            Kind::Error | Kind::Absent | Kind::Denied => OutcomeWord::Failed,
-            Kind::Usage => OutcomeWord::Usage,
-            Kind::Refused | Kind::Stopped => OutcomeWord::Refused,
-            Kind::Busy => OutcomeWord::LockHeld,
-            Kind::Unknown => OutcomeWord::Unknown,
-        };
-        let messages = Messages {
-            reasons: vec![self.message().to_owned()],
-            hints: sentences(self.remedies(), Command::Sync).into_iter().collect(),
-            ..Messages::default()
-        };
-        Reply::new(outcome, self.code().into_iter().collect(), messages)
-    }
-
-    /// Returns the next steps, in order.
-    pub fn remedies(&self) -> &[Remedy] {
-        &self.failure.remedies
-    }
-}
-
-impl From<Kind> for Exit {
-    fn from(kind: Kind) -> Exit {
-        match kind {
-            Kind::Error | Kind::Absent | Kind::Denied => Exit::Error,
-            Kind::Usage => Exit::Usage,
-            Kind::Refused => Exit::Refused,
-            Kind::Stopped => Exit::Stopped,
-            Kind::Busy => Exit::LockHeld,
-            Kind::Unknown => Exit::Unknown,
-        }
-    }
-}
-
-impl From<&Problem> for Conclusion {
-    fn from(problem: &Problem) -> Conclusion {
-        let word = match problem.kind {
-            Kind::Refused | Kind::Stopped => Word::Refused,
-            _ => Word::Error,
-        };
-        Conclusion::new(
-            problem.kind.into(),
-            of_failure(word, &problem.failure, Command::Sync),
-        )
-    }
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(self.message())
-    }
-}
-
-impl Error for Problem {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.failure.source()
-    }
-}
-
-impl From<ZkError> for Problem {
-    fn from(error: ZkError) -> Problem {
-        let kind = match error {
-            ZkError::Ambiguous(_) => Kind::Unknown,
-            ZkError::NoNode(_) => Kind::Absent,
-            ZkError::Denied { .. } => Kind::Denied,
-            _ => Kind::Error,
-        };
-        Problem {
-            kind,
-            failure: error.into(),
-        }
-    }
-}
 
 impl From<GitError> for Problem {
     fn from(error: GitError) -> Problem {
@@ -218,24 +11,14 @@ impl From<GitError> for Problem {
     }
 }
 
-impl From<Problem> for Failure {
-    fn from(problem: Problem) -> Failure {
-        problem.failure
-    }
-}
-
-impl From<Failure> for Problem {
-    fn from(failure: Failure) -> Problem {
-        Problem {
-            kind: Kind::Error,
-            failure,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::error::Error;
+
+    use treekeeper_core::code::Code;
+
     use super::*;
+    use crate::zk::ZkError;
 
     #[test]
     fn a_lost_reply_is_no_error_and_the_cause_is_found() {

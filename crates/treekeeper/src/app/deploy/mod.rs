@@ -1,7 +1,6 @@
 //! Builds and runs the operations that write the tree, with their gates and the steps after them.
 
 pub(super) mod access;
-pub mod admission;
 pub mod follow_up;
 pub(super) mod hooks;
 pub mod plan_file;
@@ -9,7 +8,6 @@ pub mod policy;
 pub mod request;
 pub mod restore;
 pub mod rollback;
-pub mod run;
 pub mod snapshot;
 pub mod sync;
 pub mod syncer;

@@ -122,6 +122,7 @@ pub fn plan_against(
 fn operation(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> Operation {
     let mut context = syncer.context();
     context.backup.is_declined = request.no_backup;
+    context.lock_wait = context.lock_wait.max(request.lock_wait_min);
     Operation::sync(options(syncer, repository, request, mode), context)
 }
 

@@ -25,8 +25,6 @@ pub struct Syncer {
     pub on_refusal: Option<OnFailure>,
     /// Whether a commit that passes here is promoted.
     pub is_in_stage: bool,
-    /// Whether a sync that succeeds lifts an earlier failure of its commit.
-    pub forgives: bool,
     pub hook_environment: HookEnvironment,
     /// What earlier commands saw of the cluster, if there is a repository.
     pub memory: Option<Memory>,

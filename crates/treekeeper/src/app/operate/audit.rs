@@ -1,34 +1,19 @@
-//! Writes and reads the audit log. No action waits for its entry before it takes effect.
+//! The audit log, for callers that have no session.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-use treekeeper_core::code::Code;
-use treekeeper_core::exchange::{Client, append_audit, read_audit};
-use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::model::printable;
-use treekeeper_core::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
-use treekeeper_core::report::audit::{AuditEntry, AuditReport};
-use treekeeper_core::report::conclusion::ActionState;
+use treekeeper_core::controller::Runtime;
+use treekeeper_core::controller::store::audit::in_time;
+pub use treekeeper_core::controller::store::audit::{
+    action, log, record, record_or_warn, record_unless_foreign,
+};
+use treekeeper_core::report::audit::AuditEntry;
 
 use crate::app::problem::Problem;
-use crate::zk::{Session, SessionOptions, ZkError};
-
-/// How long writing an entry may take.
-const WRITE_MAX: Duration = Duration::from_secs(3);
+use crate::runtime::Tokio;
+use crate::zk::{Session, SessionOptions};
 
 /// Returns the id of a new action.
 pub fn new_id() -> String {
-    uuid::Uuid::new_v4().simple().to_string().split_off(20)
-}
-
-/// Appends an entry.
-///
-/// # Errors
-/// NoAuth, a lost session, no answer within 3 s.
-pub async fn record(session: &Session, entry: &AuditEntry) -> Result<(), Problem> {
-    let data = serde_json::to_vec(entry).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-    in_time(append_audit(session, &entry.id, &data, !entry.is_pending())).await
+    Tokio.new_id()
 }
 
 /// Appends an entry on a session of its own.
@@ -36,109 +21,8 @@ pub async fn record(session: &Session, entry: &AuditEntry) -> Result<(), Problem
 /// # Errors
 /// See [`record`].
 pub async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Result<(), Problem> {
-    let session = in_time(Session::open(connection)).await?;
+    let session = in_time(&Tokio, Session::open(connection)).await?;
     let recorded = record_unless_foreign(&session, entry).await;
     session.close().await;
     recorded
-}
-
-/// Appends an entry, unless it is of a failure on an ensemble that treekeeper has never used.
-///
-/// # Errors
-/// See [`record`].
-pub async fn record_unless_foreign(session: &Session, entry: &AuditEntry) -> Result<(), Problem> {
-    let is_foreign =
-        entry.state != ActionState::Succeeded && matches!(in_time(session.get(OWN_PATH)).await, Ok(None));
-    if is_foreign {
-        Ok(())
-    } else {
-        record(session, entry).await
-    }
-}
-
-async fn in_time<T>(work: impl Future<Output = Result<T, ZkError>>) -> Result<T, Problem> {
-    let silent = |_| {
-        Problem::error(format!(
-            "ZooKeeper did not respond within {} s",
-            WRITE_MAX.as_secs()
-        ))
-    };
-    Ok(tokio::time::timeout(WRITE_MAX, work).await.map_err(silent)??)
-}
-
-/// Returns the log.
-///
-/// # Errors
-/// NoAuth, a lost session.
-pub async fn log(session: &Session) -> Result<AuditReport, Problem> {
-    let mut report = settled(session, None).await?;
-    report.entries.iter_mut().for_each(|entry| entry.messages.clear());
-    Ok(report)
-}
-
-/// Returns one action.
-///
-/// # Errors
-/// An id that the log does not have; NoAuth, a lost session.
-pub async fn action(session: &Session, id: &str) -> Result<AuditEntry, Problem> {
-    settled(session, Some(id)).await?.entries.pop().ok_or_else(|| {
-        Problem::absent(format!("the audit log has no action {}", printable(id)))
-            .with_code(Code::NO_NODE)
-            .with_hint("`treekeeper audit` lists the last 1,000")
-    })
-}
-
-/// Returns the stored entry of an action, if there is one.
-///
-/// # Errors
-/// NoAuth, a lost session.
-pub async fn stored(session: &Session, id: &str) -> Result<Option<AuditEntry>, ZkError> {
-    Ok(read(session, Some(id)).await?.entries.pop())
-}
-
-/// Returns whether a pending action still waits for the leader, or is running.
-async fn is_queued(session: &Session, entry: &AuditEntry) -> Result<bool, ZkError> {
-    let name = if entry.action == ABORT {
-        ABORT.to_owned()
-    } else {
-        action_name(&entry.id)
-    };
-    Ok(session.children(REQUESTS_PATH).await?.contains(&name))
-}
-
-/// Reads entries; one that is pending and no longer queued has an unknown outcome.
-async fn settled(session: &Session, id: Option<&str>) -> Result<AuditReport, ZkError> {
-    let mut report = read(session, id).await?;
-    if report.entries.is_empty() && id.is_some() {
-        // Its final entry may have replaced the pending one between the listing and the read.
-        report = read(session, id).await?;
-    }
-    for entry in &mut report.entries {
-        if entry.is_pending() && !is_queued(session, entry).await? {
-            // The leader records the outcome before it deletes the request.
-            let ended = stored(session, &entry.id)
-                .await?
-                .filter(|entry| !entry.is_pending());
-            *entry = ended.unwrap_or_else(|| entry.clone().lost());
-        }
-    }
-    Ok(report)
-}
-
-/// Reads entries, one for each action: the final one if there are several.
-async fn read(session: &Session, id: Option<&str>) -> Result<AuditReport, ZkError> {
-    let (mut report, mut places) = (AuditReport::default(), BTreeMap::new());
-    for data in read_audit(session, id).await? {
-        let Ok(entry) = serde_json::from_slice::<AuditEntry>(&data) else {
-            report.unreadable += 1;
-            continue;
-        };
-        let place = *places.entry(entry.id.clone()).or_insert(report.entries.len());
-        match report.entries.get_mut(place) {
-            None => report.entries.push(entry),
-            Some(newer) if newer.is_pending() => *newer = entry,
-            Some(_) => {}
-        }
-    }
-    Ok(report)
 }

@@ -3,7 +3,8 @@
 pub mod audit;
 pub mod hosts;
 pub mod intervene;
-pub mod ledger;
 pub mod lock;
 pub mod pause;
 pub mod status;
+
+pub use treekeeper_core::controller::store::ledger;

@@ -182,9 +182,7 @@ async fn store(
         if let Some(approval) = approval {
             ledger::update(&session, |ledger, _| ledger.approve(approval.clone())).await?;
         }
-        if let Err(problem) = audit::record(&session, entry).await {
-            tracing::warn!(target: crate::progress::NOTE, "cannot record action {} in the audit log: {problem}", entry.id);
-        }
+        audit::record_or_warn(&session, entry, &format!("action {}", entry.id)).await;
         Ok(())
     };
     let stored = stored.await;

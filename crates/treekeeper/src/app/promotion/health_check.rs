@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use hyper::Method;
 use tokio::sync::Mutex;
+use treekeeper_core::controller::Written;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{Revision, quoted};
 use treekeeper_core::promotion::{Stage, WatchRules};
 
-use super::trees::Written;
 use crate::app::config::Config;
 use crate::app::deploy::hooks::HookEnvironment;
 use crate::app::duration::duration;
@@ -34,7 +34,7 @@ pub struct HealthCheck {
     environment: HookEnvironment,
     secret_names: SecretNames,
     /// The znodes of the commit that was checked last, since finding them evaluates two commits.
-    pub(super) written: Arc<Mutex<Option<Written>>>,
+    pub(in crate::app) written: Arc<Mutex<Option<Arc<Written>>>>,
 }
 
 #[derive(Clone)]

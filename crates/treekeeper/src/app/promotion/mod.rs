@@ -2,7 +2,5 @@
 
 pub mod grant;
 pub mod health_check;
-mod response;
 pub mod trees;
 pub mod wait;
-pub mod watch;

@@ -1,12 +1,13 @@
 //! Reads the trees of commits for the rules of promotion: their digests, and the znodes that a deployment wrote.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_core::controller::Written;
 use treekeeper_core::layer::Rules;
-use treekeeper_core::model::{DesiredTree, Revision, SecretPaths, ZnodePath};
+use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::KnownCommits;
-use treekeeper_core::plan::{Change, Plan, TreeDigest, between};
+use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::promotion::short_digest;
 
 use crate::app::problem::Problem;
@@ -17,13 +18,6 @@ use crate::app::repository::Repository;
 pub struct TreeReader {
     repository: Repository,
     rules: Arc<Rules>,
-}
-
-/// The znodes that the deployment of a commit wrote.
-#[derive(Debug)]
-pub struct Written {
-    pub commit: Revision,
-    paths: BTreeSet<ZnodePath>,
 }
 
 impl TreeReader {
@@ -60,11 +54,7 @@ impl TreeReader {
                 .tree(&commit)?
                 .ok_or_else(|| Problem::error("its files have errors"))?;
             let before = before.and_then(|before| self.tree(&before).ok()?);
-            let plan = between(before, &after, SecretPaths::default());
-            Ok(Written {
-                commit,
-                paths: plan.changes.iter().map(Change::path).cloned().collect(),
-            })
+            Ok(Written::between(commit, before, &after))
         };
         let written = tokio::task::spawn_blocking(read).await;
         written.unwrap_or_else(|_| Err(Problem::error("cannot read the repository")))
@@ -74,26 +64,5 @@ impl TreeReader {
         let mut source = self.repository.source(Some(commit.as_str())).for_a_look();
         source.fetch(&KnownCommits::default())?;
         Ok(source.tree_in_mirror(commit, &self.rules)?)
-    }
-}
-
-impl Written {
-    /// Returns the smallest subtree that has all of them; `None` if there are none.
-    pub fn subtree(&self) -> Option<ZnodePath> {
-        let mut common = self.paths.first()?.clone();
-        while !self.paths.iter().all(|path| path.is_within(&common)) {
-            common = common.parent()?;
-        }
-        Some(common)
-    }
-
-    /// Returns those of them that the plan of the same commit would change.
-    pub fn differing(&self, drift: &Plan) -> Vec<String> {
-        let paths = drift
-            .changes
-            .iter()
-            .map(Change::path)
-            .filter(|path| self.paths.contains(path));
-        paths.map(|path| path.as_str().to_owned()).collect()
     }
 }

@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::Service;
+use treekeeper_core::controller::watch::Watch;
 use treekeeper_core::model::{ClusterVersion, Revision};
 use treekeeper_core::operation::{Depth, Failure, Timestamp};
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
@@ -11,13 +13,10 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Line, Word};
 
-use super::health_check::HealthCheck;
-use super::watch::Watch;
-use crate::app::deploy::syncer::Syncer;
 use crate::app::operate::status;
 use crate::app::problem::{Kind, Problem};
-use crate::app::repository::Repository;
 use crate::engine::Link;
+use crate::runtime::Tokio;
 use crate::zk;
 
 /// How often the cluster or the daemon is read.
@@ -45,40 +44,30 @@ impl Wait {
     /// Waits on a session of its own, and runs the health checks and their response unless a daemon does.
     pub async fn here(
         &self,
-        syncer: &Syncer,
-        repository: &Repository,
-        check: Option<&HealthCheck>,
+        service: &impl Service<Link = Link, Runtime = Tokio>,
         cancel: &CancellationToken,
     ) -> Conclusion {
         let mut link = None::<Link>;
         let look = async || {
             let usable = match link.take().filter(Link::is_usable) {
                 Some(usable) => usable,
-                None => Link::open(syncer.access()).await?,
+                None => service.connect().await?,
             };
             let link = link.insert(usable);
-            let Some(check) = check else {
+            let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have made the commit owe a reload.
                 if let Some(due) = status::follow_ups(link.session()).await?.due(None) {
                     return Err(Problem::error(due));
                 }
                 let cluster = zk::read_cluster(link.session(), Depth::Permitted).await?;
-                let hosts = HostsState::of(&cluster, &syncer.policy.hosts, Timestamp::now());
+                let hosts = HostsState::of(&cluster, &service.rules().hosts, Timestamp::now());
                 return Ok(Some(Seen {
                     hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
                     verdict: None,
                     is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
                 }));
             };
-            let watched = Box::pin(
-                Watch {
-                    check,
-                    syncer,
-                    repository,
-                }
-                .step(link, cancel),
-            )
-            .await?;
+            let watched = Box::pin(watch.step(link)).await?;
             Ok(Some(Seen {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),

@@ -10,6 +10,7 @@ use treekeeper_core::action::{
     RollbackBody, SyncBody,
 };
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::steps::drop_owed;
 use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_core::model::Intent;
 use treekeeper_core::model::pauses::{Hold, Pause};
@@ -24,8 +25,8 @@ use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Command, Line, summary};
 
 use super::{CHANGES_SHOWN_MAX, ClusterService, Detail, Performed, Run};
-use crate::app::deploy::request::SyncRequest;
-use crate::app::deploy::{follow_up, restore};
+use crate::app::deploy::request::{SyncRequest, sync_request};
+use crate::app::deploy::restore;
 use crate::app::operate::lock::{CandidateName, break_candidate};
 use crate::app::operate::{audit, hosts, intervene, ledger, pause, status};
 use crate::app::problem::{Kind, Problem};
@@ -55,7 +56,7 @@ pub fn check_action(action: &Action) -> Result<(), Problem> {
             "`target` must be a commit, tag, branch or number of deployments",
         )),
         Action::BreakLock(LockBody { node }) => CandidateName::parse(node).map(drop),
-        _ => SyncRequest::new(Intent::Deploy, None, &action.overrides()).map(drop),
+        _ => sync_request(Intent::Deploy, None, &action.overrides()).map(drop),
     }
 }
 
@@ -112,7 +113,7 @@ impl ClusterService {
         cancel: &CancellationToken,
     ) -> Result<Performed, Problem> {
         self.check_saved(&saved, overrides.on_drift)?;
-        let request = SyncRequest::new(Intent::Deploy, None, overrides)?;
+        let request = sync_request(Intent::Deploy, None, overrides)?;
         let described = ("apply", &format!("apply of a saved plan{overrides}")[..]);
         let entry = AuditEntry::new(&audit::new_id(), Timestamp::now(), &self.actor, described, reason);
         let entry = Some(entry).filter(|_| overrides.lifts_a_check() || reason.is_some());
@@ -278,11 +279,11 @@ impl ClusterService {
     ) -> Result<Performed, Problem> {
         let request = SyncRequest {
             reviewed: commit.clone(),
-            ..SyncRequest::new(Intent::Deploy, revision.clone(), overrides)?
+            ..sync_request(Intent::Deploy, revision.clone(), overrides)?
         };
         let mut dropped = None;
         if overrides.drop_reload {
-            dropped = Some(Line::Text(follow_up::drop_owed(run.link.session()).await?));
+            dropped = Some(Line::Text(drop_owed(run.link.session()).await?));
         }
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(request, Mode::Apply, run)).await;
         let receipt = self.adopting(overrides, run, sync).await?;
@@ -301,7 +302,7 @@ impl ClusterService {
     async fn roll_back(&self, rollback: &RollbackBody, run: &mut Run<'_>) -> Result<Performed, Problem> {
         let (revision, warnings) =
             ClusterService::rollback_target(&rollback.target, run.link.session()).await?;
-        let request = SyncRequest::new(Intent::Rollback, Some(revision), &rollback.overrides())?;
+        let request = sync_request(Intent::Rollback, Some(revision), &rollback.overrides())?;
         let request = SyncRequest {
             reviewed: rollback.commit.clone(),
             ..request
@@ -327,9 +328,7 @@ impl ClusterService {
             run.cancel,
         )
         .await?;
-        let mut receipt = self
-            .operate(syncer, restore::restore(syncer, saved, false), run)
-            .await;
+        let mut receipt = self.operate(restore::restore(syncer, saved, false), run).await;
         if restore::is_untouched(&receipt)
             && let Err(problem) = restore::resume_healing(run.link.session(), &pause).await
         {

@@ -28,7 +28,7 @@ use crate::app::session::{SESSIONS_MAX, impatient};
 use crate::app::settings::Settings;
 use crate::app::settings::fleet_settings::FleetSettings;
 use crate::engine;
-use crate::zk::{self, Session};
+use crate::zk::{self, Session, SessionOptions};
 
 /// Plans that are made at once: each holds a whole tree.
 const PLANS_MAX: usize = 4;
@@ -58,6 +58,16 @@ impl FleetFacts for Survey {
         let read = async move { members(&FleetSettings::read(&self.overrides)?, None, cancel).await };
         Box::pin(async move { read.await.unwrap_or_default() })
     }
+
+    fn connection(&self, cluster: &str) -> Option<SessionOptions> {
+        let fleet = FleetSettings::read(&self.overrides).ok()?;
+        fleet
+            .clusters
+            .iter()
+            .find(|it| it.cluster_name() == cluster)?
+            .connection()
+            .ok()
+    }
 }
 
 impl FleetFacts for Facts {
@@ -71,6 +81,10 @@ impl FleetFacts for Facts {
 
     fn members<'a>(&'a self, _: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
         Box::pin(std::future::ready(self.members.clone()))
+    }
+
+    fn connection(&self, _: &str) -> Option<SessionOptions> {
+        None
     }
 }
 

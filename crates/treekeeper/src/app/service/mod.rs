@@ -6,6 +6,7 @@
 mod action;
 mod answer;
 pub mod check;
+mod controlled;
 mod deploy;
 pub mod fleet;
 mod observe;
@@ -29,7 +30,7 @@ use super::repository::Repository;
 use super::settings::Settings;
 use crate::app::deploy::syncer::Syncer;
 use crate::app::promotion::health_check::HealthCheck;
-use crate::engine::{self, Access, Link, Updates};
+use crate::engine::{self, Access, Link};
 use crate::zk::SessionOptions;
 
 pub use action::check_action;
@@ -88,14 +89,13 @@ pub trait FleetFacts: Send + Sync {
 
     /// Returns the clusters of all stages, without asking git.
     fn members<'a>(&'a self, cancel: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>>;
+
+    /// Returns how sessions with one of the clusters are opened.
+    fn connection(&self, cluster: &str) -> Option<SessionOptions>;
 }
 
 /// The session that a request runs on, the reader of its progress, and its cancellation.
-pub struct Run<'a> {
-    pub link: &'a mut Link,
-    pub updates: &'a Updates,
-    pub cancel: &'a CancellationToken,
-}
+pub type Run<'a> = treekeeper_core::controller::Run<'a, ClusterService>;
 
 impl ClusterService {
     /// Returns the service of a command, without the gates of a stage.

@@ -114,12 +114,12 @@ impl ClusterService {
                 .then(|| self.repository())
                 .ok_or(NoDrift::NoRepository)?;
             let (repository, syncer) = (repository.map_err(failed)?, self.syncer().map_err(failed)?);
-            Ok((syncer, sync::drift(syncer, repository, &deployed, None)))
+            Ok(sync::drift(syncer, repository, &deployed, None))
         });
         match prepared {
             Err(reason) => (Drift::Unknown(reason), Vec::new()),
-            Ok((syncer, job)) => {
-                let receipt = self.operate(syncer, job, run).await;
+            Ok(job) => {
+                let receipt = self.operate(job, run).await;
                 (Drift::measured(&receipt), receipt.warnings)
             }
         }

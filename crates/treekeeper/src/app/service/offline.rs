@@ -13,7 +13,7 @@ use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::app::actor::actor;
 use crate::app::deploy::plan_file::{self, Shape};
-use crate::app::deploy::request::SyncRequest;
+use crate::app::deploy::request::sync_request;
 use crate::app::deploy::sync;
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::places::Places;
@@ -38,7 +38,7 @@ impl ClusterService {
             settings.repository()?,
             settings.syncer(SessionOptions::default(), None, actor())?,
         );
-        let request = SyncRequest::new(Intent::Deploy, preview.revision.clone(), &preview.overrides)?;
+        let request = sync_request(Intent::Deploy, preview.revision.clone(), &preview.overrides)?;
         let receipt = run_against(
             sync::plan_against(&syncer, &repository, snapshot, &request),
             snapshot,
@@ -57,7 +57,7 @@ impl ClusterService {
         let (Answer::Plan(plan, _), syncer) = (answer, self.syncer()?) else {
             return Ok(false);
         };
-        let request = SyncRequest::new(Intent::Deploy, None, &preview.overrides)?;
+        let request = sync_request(Intent::Deploy, None, &preview.overrides)?;
         let shape = Shape {
             path: self.repository()?.path(),
             on_drift: syncer

@@ -13,7 +13,7 @@ use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 
 use super::answer::{Answer, StatusAnswer};
 use super::{ClusterService, Run, blocking};
-use crate::app::deploy::request::SyncRequest;
+use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::{restore, sync};
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::blame::{Looked, Reading, blame};
@@ -141,7 +141,7 @@ impl ClusterService {
             Query::Plan(
                 Preview::Sync(SyncPreview { overrides, .. }) | Preview::Rollback { overrides, .. },
             ) => {
-                SyncRequest::new(Intent::Deploy, None, overrides)?;
+                sync_request(Intent::Deploy, None, overrides)?;
                 self.repository().and(self.syncer()).and(self.health())?;
             }
             Query::Status { .. } | Query::Monitor => drop(self.health()?),
@@ -301,7 +301,7 @@ impl ClusterService {
             }) => {
                 let request = SyncRequest {
                     check: *check,
-                    ..SyncRequest::new(Intent::Deploy, revision.clone(), overrides)?
+                    ..sync_request(Intent::Deploy, revision.clone(), overrides)?
                 };
                 let how = if *is_dry_run {
                     (Mode::DryRun, PlanKind::Run(Command::Sync))
@@ -313,7 +313,7 @@ impl ClusterService {
             Preview::Rollback { target, overrides } => {
                 let (revision, warnings) =
                     unless(run.cancel, ClusterService::rollback_target(target, session)).await?;
-                let request = SyncRequest::new(Intent::Rollback, Some(revision), overrides)?;
+                let request = sync_request(Intent::Rollback, Some(revision), overrides)?;
                 // Shown also where it would be refused: what to allow depends on it.
                 (
                     request,
@@ -327,9 +327,7 @@ impl ClusterService {
                     self.syncer()?,
                     unless(run.cancel, restore::originals(session, *number, paths)).await?,
                 );
-                let receipt = self
-                    .operate(syncer, restore::restore(syncer, saved, true), run)
-                    .await;
+                let receipt = self.operate(restore::restore(syncer, saved, true), run).await;
                 return Ok((receipt, PlanKind::Run(Command::Edit)));
             }
         };
@@ -347,7 +345,7 @@ impl ClusterService {
         let deployed = unless(run.cancel, status::deployed(run.link.session())).await?;
         let (syncer, within) = (self.syncer()?, within.filter(|path| !path.is_root()));
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
-        let receipt = self.operate(syncer, job, run).await;
+        let receipt = self.operate(job, run).await;
         let is_unmanaged = receipt
             .plan
             .as_ref()

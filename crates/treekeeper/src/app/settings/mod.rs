@@ -401,7 +401,6 @@ impl Settings {
             solr: self.solr()?,
             on_refusal: self.config.health.as_ref().and_then(|keys| keys.on_failure),
             is_in_stage: self.stage.is_some(),
-            forgives: false,
             hook_environment: self.hook_environment(),
             policy: self.sync_policy(&connection, lock_wait)?,
             memory: self.memory_of(&connection),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_core::controller::steps::commit_of;
 use treekeeper_core::model::follow_up::StepResult;
 use treekeeper_core::model::{Revision, ZnodePath, printable};
 use treekeeper_core::operation::{Hook, Receipt};
@@ -13,16 +14,10 @@ use crate::program::{self, ProgramError};
 /// Characters of a failure that are kept, since the cluster stores it.
 const REASON_MAX: usize = 400;
 
-/// Returns the commit that is deployed after an operation.
-pub(super) fn commit_of(receipt: &Receipt) -> Option<Revision> {
-    let synced = receipt.stays_at.clone().or(receipt.revision.clone());
-    synced.or_else(|| receipt.from.as_ref()?.revision())
-}
-
 /// Runs the optional commands that an applied plan calls for; a failure is a warning of its receipt.
 ///
 /// Returns the name of each command that ran, with the reason if it failed.
-pub(super) async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
+pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
     let (mut results, commit) = (Vec::new(), commit_of(receipt));
     let operation = if receipt.is_restore { "restore" } else { "sync" };
     for hook in &syncer.optional_hooks {

@@ -1,0 +1,231 @@
+//! The cluster service as the core's controller uses it.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::Stream;
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::action::ActionRequest;
+use treekeeper_core::controller::{Round, Service, ServiceRules, Task, Written};
+use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::model::cluster::{ClusterReading, Meaning};
+use treekeeper_core::model::follow_up::Owed;
+use treekeeper_core::model::{OnDrift, Revision};
+use treekeeper_core::operation::{Event, Outcome, Receipt};
+use treekeeper_core::promotion::{Facts, Member};
+use treekeeper_core::report::conclusion::Conclusion;
+
+use super::{ClusterService, Detail, Run, StageGates, blocking};
+use crate::app::deploy::follow_up::{Steps, run_optional};
+use crate::app::deploy::request::SyncRequest;
+use crate::app::deploy::sync;
+use crate::app::operate::{intervene, status};
+use crate::app::problem::Problem;
+use crate::app::promotion::trees::TreeReader;
+use crate::app::repository::Repository;
+use crate::app::session::impatient;
+use crate::engine::{self, Access, Job, Link, Updates};
+use crate::git::GitError;
+use crate::runtime::Tokio;
+use crate::zk::Session;
+
+impl Service for ClusterService {
+    type Runtime = Tokio;
+    type Link = Link;
+    type Updates = Updates;
+
+    fn runtime(&self) -> &Tokio {
+        &Tokio
+    }
+
+    fn rules(&self) -> ServiceRules {
+        let (syncer, check) = (self.syncer.as_ref().ok(), self.health().ok().flatten());
+        ServiceRules {
+            actor: self.actor.clone(),
+            lock: self.lock,
+            hosts: syncer.map(|it| it.policy.hosts.clone()).unwrap_or_default(),
+            watch: check.map(|it| it.rules),
+            has_probe: check.is_some_and(|it| !it.is_of_hosts()),
+            has_steps: syncer.is_some_and(|it| it.policy.follow_ups.are_any()),
+            on_refusal: syncer.and_then(|it| it.on_refusal),
+            is_in_stage: syncer.is_some_and(|it| it.is_in_stage),
+            stage: self.stage.as_ref().map(StageGates::record),
+            section: self.section.clone(),
+            newest: self.newest.clone(),
+            is_daemon: self.is_daemon,
+            is_automatic: self.is_daemon && syncer.is_none_or(|it| it.order.is_none()),
+        }
+    }
+
+    fn check_settings(&self) -> Result<(), Problem> {
+        self.repository().and(self.health()).and(self.syncer()).map(drop)
+    }
+
+    fn meaning(&self) -> Option<Meaning> {
+        ClusterService::meaning(self)
+    }
+
+    fn on_drift(&self, repository: OnDrift) -> OnDrift {
+        let syncer = self.syncer.as_ref();
+        syncer.map_or(repository, |it| {
+            it.policy.on_drift(&SyncRequest::default(), repository)
+        })
+    }
+
+    fn remembering(self) -> ClusterService {
+        ClusterService {
+            repository: self.repository.map(Repository::remembering),
+            ..self
+        }
+    }
+
+    fn acting(&self, request: &ActionRequest, id: Option<&str>) -> ClusterService {
+        ClusterService::acting(self, request, id)
+    }
+
+    fn has_same_connection(&self, other: &ClusterService) -> bool {
+        self.connection == other.connection
+    }
+
+    async fn connect(&self) -> Result<Link, Problem> {
+        Ok(Link::open(self.access()).await?)
+    }
+
+    async fn connect_to(&self, cluster: &str) -> Result<Link, Problem> {
+        let connection = self.gates()?.fleet.connection(cluster);
+        let connection = connection.ok_or_else(|| Problem::error(format!("cannot connect to {cluster}")))?;
+        Ok(Link::open(Access::new(impatient(connection), self.lock, &self.actor)).await?)
+    }
+
+    fn updates() -> (Updates, impl Stream<Item = Event> + Unpin) {
+        let (updates, stream) = engine::updates();
+        (updates, stream.events())
+    }
+
+    async fn show_wait(&self, updates: &Updates, name: &'static str, span: Duration) {
+        updates.while_waiting(name, span).await;
+    }
+
+    async fn drive(&self, task: Task<'_>, run: &mut Run<'_>) -> Receipt {
+        match self.job(task) {
+            Ok(job) => Box::pin(engine::drive(job, run.link, run.updates, run.cancel)).await,
+            Err(problem) => engine::failed(problem.into()),
+        }
+    }
+
+    fn remember(&self, receipt: &mut Receipt) {
+        self.syncer.iter().for_each(|syncer| syncer.remember(receipt));
+    }
+
+    async fn run_action(
+        &self,
+        request: &ActionRequest,
+        id: &str,
+        run: &mut Run<'_>,
+    ) -> Result<(Conclusion, Option<Receipt>), Problem> {
+        let performed = self.perform(request, Some(id), run).await?;
+        Ok(match performed.detail {
+            Detail::Operation(receipt, _) => (performed.conclusion, Some(*receipt)),
+            Detail::Reply(_) => (performed.conclusion, None),
+        })
+    }
+
+    async fn stop(&self, link: &mut Link, reason: String, cancel: &CancellationToken) -> Ending {
+        intervene::intervene(link, Command::Stop { reason: Some(reason) }, &self.actor, cancel).await
+    }
+
+    async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
+        ClusterService::resolve(self, revision, cancel).await
+    }
+
+    async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
+        let (cluster, repository) = (cluster.clone(), self.repository().ok()?.clone());
+        let ahead = blocking(move || Ok(status::ahead(&cluster, &repository))).await;
+        Some(ahead.ok()??.commits)
+    }
+
+    fn has_git_failed(receipt: &Receipt) -> bool {
+        matches!(&receipt.outcome, Outcome::Failed(failure) if failure.source().is_some_and(|it| it.is::<GitError>()))
+    }
+
+    async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
+        match self.trees() {
+            Ok(reader) => reader.digests(commits).await,
+            Err(_) => BTreeMap::new(),
+        }
+    }
+
+    async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
+        let unwatched = || Problem::error("the cluster is not watched");
+        let mut known = self.health()?.ok_or_else(unwatched)?.written.lock().await;
+        let written = match known.take().filter(|it| it.commit == *commit) {
+            Some(written) => written,
+            None => Arc::new(self.trees()?.written(commit.clone(), before.cloned()).await?),
+        };
+        Ok(Arc::clone(known.insert(written)))
+    }
+
+    async fn facts(&self, tip: Option<&Revision>, cancel: &CancellationToken) -> Result<Facts, Problem> {
+        self.gates()?.fleet.facts(tip, cancel).await
+    }
+
+    async fn members(&self, cancel: &CancellationToken) -> Vec<Member> {
+        match &self.stage {
+            Some(gates) => gates.fleet.members(cancel).await,
+            None => Vec::new(),
+        }
+    }
+
+    async fn check_health(&self, commit: &Revision) -> Result<(), String> {
+        let check = self.health().ok().flatten();
+        check.ok_or("the cluster is not watched")?.run(commit).await
+    }
+
+    async fn run_steps(
+        &self,
+        (session, updates): (&Session, &Updates),
+        (owed, cluster): (&Owed, &ClusterReading),
+        receipt: &mut Receipt,
+    ) -> Round {
+        let Ok(syncer) = &self.syncer else {
+            unreachable!("without a syncer, no step is owed");
+        };
+        Steps {
+            syncer,
+            session,
+            updates,
+        }
+        .run(owed, cluster, receipt)
+        .await
+    }
+
+    async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
+        match &self.syncer {
+            Ok(syncer) => run_optional(syncer, receipt).await,
+            Err(_) => Vec::new(),
+        }
+    }
+}
+
+impl ClusterService {
+    fn job(&self, task: Task<'_>) -> Result<Job, Problem> {
+        let (syncer, repository) = (self.syncer()?, self.repository()?);
+        Ok(match task {
+            Task::Sync(request, mode) => sync::sync(syncer, repository, request, mode),
+            Task::Compare(deployed, within) => sync::drift(syncer, repository, deployed, within),
+            Task::Heal(deployed, reverts) => sync::heal(syncer, repository, deployed, reverts),
+        })
+    }
+
+    fn trees(&self) -> Result<TreeReader, Problem> {
+        Ok(TreeReader::new(self.repository()?, &self.syncer()?.policy.rules))
+    }
+
+    fn gates(&self) -> Result<&StageGates, Problem> {
+        self.stage
+            .as_ref()
+            .ok_or_else(|| Problem::error("the cluster is in no stage"))
+    }
+}

@@ -20,6 +20,7 @@ pub mod notifier;
 mod program;
 pub mod progress;
 #[cfg(feature = "serve")]
+pub mod runtime;
 pub mod server;
 #[cfg(any(feature = "agent", feature = "serve"))]
 pub mod service_manager;

@@ -10,22 +10,19 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::{Action, ActionRequest};
-use treekeeper_core::exchange::{Client, create_own};
+use treekeeper_core::controller::changes::Topic;
+use treekeeper_core::controller::daemon::{Controls, aborted, queue};
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 
 use super::asked::{Asked, Submitted};
-use super::changes::Topic;
+use super::handle::Snapshot;
 use super::journal::Journal;
-use super::notice::aborted;
-use super::{Settings, Snapshot};
 use crate::app::Problem;
 use crate::app::service::{ClusterService, Performed, Run};
 use crate::engine::{self, Link};
 use crate::progress::NOTE;
-use crate::zk;
 
 /// Actions that are carried out at once.
 const DOING_MAX: usize = 16;
@@ -43,11 +40,9 @@ enum Taken {
 
 /// Where actions are taken.
 pub(super) struct Desk {
-    pub(super) settings: watch::Receiver<Settings>,
+    pub(super) controls: Controls<ClusterService>,
     pub(super) journal: Arc<Journal>,
     pub(super) snapshot: watch::Receiver<Snapshot>,
-    /// Ends the operation that this replica runs.
-    pub(super) aborts: watch::Sender<()>,
     pub(super) asked: mpsc::Receiver<Asked>,
 }
 
@@ -77,11 +72,12 @@ impl Desk {
             answer,
         }: Asked,
     ) {
-        let (service, mut link) = (self.settings.borrow().service().acting(&request, None), None);
+        let (service, mut link) = (self.controls.settings.get().service.acting(&request, None), None);
         let taken = match &request.action {
             // Without a session, so that it also ends what hangs.
             Action::Abort if self.snapshot.borrow().is_leader => {
-                let is_running = self.aborts.send(()).is_ok();
+                let is_running = self.controls.aborts.has_receivers();
+                self.controls.aborts.set(());
                 Ok(Taken::Done(aborted(is_running)))
             }
             _ => match Link::open(service.access()).await {
@@ -132,7 +128,9 @@ async fn take(
     id: &str,
 ) -> Result<Taken, Problem> {
     if request.action.takes_lock() || request.action == Action::Abort {
-        return queue(link, request, id).await;
+        return Ok(queue(link.session(), request, id)
+            .await?
+            .map_or(Taken::Queued, Taken::Done));
     }
     let (updates, cancel) = (&engine::updates().0, &CancellationToken::new());
     let Performed {
@@ -151,35 +149,4 @@ async fn take(
         Some(problem) => Taken::NotDone(conclusion, problem),
         None => Taken::Done(conclusion),
     })
-}
-
-/// Queues an action for the leader.
-async fn queue(link: &Link, request: &ActionRequest, id: &str) -> Result<Taken, Problem> {
-    let session = link.session();
-    if session.children(REQUESTS_PATH).await?.len() >= REQUESTS_MAX {
-        return Err(Problem::busy(format!(
-            "the queue is full: {REQUESTS_MAX} actions are waiting for the leader"
-        )));
-    }
-    let is_abort = request.action == Action::Abort;
-    let name = if is_abort {
-        ABORT.to_owned()
-    } else {
-        action_name(id)
-    };
-    let stored = Identified {
-        id: id.to_owned(),
-        request: Box::new(request.clone()),
-    };
-    let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-    match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
-        Ok(false) if is_abort => Ok(Taken::Done(Conclusion::done(
-            "Nothing to do: an abort is already queued.",
-        ))),
-        Ok(_) => Ok(Taken::Queued),
-        Err(error @ (zk::ZkError::Deadline { .. } | zk::ZkError::SessionLost(_))) => Err(Problem::unknown(
-            format!("{error}; the action may or may not have been queued"),
-        )),
-        Err(error) => Err(error.into()),
-    }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::{Promoter, Source};
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
@@ -14,12 +15,13 @@ use treekeeper_core::report::fleet_plan::FleetPlan;
 use super::handle::Handle;
 use super::journal::Note;
 use super::measures::GitMeasures;
-use super::promoter::Promoter;
 use super::reader::Reader;
-use super::source::Source;
 use crate::app::Problem;
 use crate::app::promotion::grant::{self, GrantRequest};
+use crate::app::repository::Repository;
 use crate::app::service::{Preview, Query, SyncPreview, fleet::folded};
+use crate::engine;
+use crate::runtime::Tokio;
 
 /// How long a request waits for a fetch, for plans, and for the clusters that store an approval; the server answers
 /// within 5 s.
@@ -32,7 +34,7 @@ pub struct Fleet {
     /// Sorted by name; there is at least one.
     pub clusters: Vec<Arc<Cluster>>,
     /// Empty for a configuration without `[clusters]`.
-    pub sources: Vec<Arc<Source>>,
+    pub sources: Vec<(Arc<Source>, Repository)>,
     pub promoter: Arc<Promoter>,
     /// The fetches of the sources.
     pub git: GitMeasures,
@@ -49,17 +51,28 @@ pub struct Cluster {
 impl Fleet {
     /// Runs the sources until `cancel` is cancelled.
     pub async fn fetch(&self, cancel: &CancellationToken) {
-        join_all(
-            self.sources
-                .iter()
-                .map(|source| source.run(&self.promoter, &self.git, cancel)),
-        )
-        .await;
+        let runs = self.sources.iter().map(|(source, repository)| {
+            let fetch = move |known| async move {
+                let fetched = engine::branch(repository.source(None), known, cancel).await;
+                if !cancel.is_cancelled() {
+                    self.git.count(fetched.is_ok());
+                }
+                fetched
+            };
+            source.run((&Tokio, &self.promoter), fetch, cancel)
+        });
+        join_all(runs.collect::<Vec<_>>()).await;
+    }
+
+    /// Fetches every source, and waits a moment for that.
+    async fn refresh(&self) {
+        let all = join_all(self.sources.iter().map(|(source, _)| source.refresh()));
+        let _ = tokio::time::timeout(FETCH_MAX, all).await;
     }
 
     /// Triggers one fetch of each source, here and on the replicas that lead any of the clusters.
     pub fn hook(&self) {
-        for source in &self.sources {
+        for (source, _) in &self.sources {
             source.request();
         }
         for Cluster { handle, .. } in self.clusters.iter().map(Arc::as_ref) {
@@ -86,7 +99,7 @@ impl Fleet {
         let failures = self
             .sources
             .iter()
-            .filter_map(|source| source.subscribe().borrow().failure.clone());
+            .filter_map(|(source, _)| source.fetched().failure);
         FleetReport {
             problems: failures
                 .map(|(since, it)| format!("git fetch has been failing since {since}: {}", it.message))
@@ -101,7 +114,7 @@ impl Fleet {
     /// See [`grant::commit_named`].
     pub async fn commit(&self, id: &str) -> Result<Revision, Problem> {
         if grant::commit_named(&self.promoter.facts(), id).is_err_and(|it| it.code().is_some()) {
-            join_all(self.sources.iter().map(|source| source.refresh(FETCH_MAX))).await;
+            self.refresh().await;
         }
         grant::commit_named(&self.promoter.facts(), id)
     }
@@ -110,7 +123,7 @@ impl Fleet {
     pub async fn plan(&self, is_wanted: impl Fn(&Cluster) -> bool, preview: &SyncPreview) -> FleetPlan {
         let mut clusters: Vec<&Arc<Cluster>> = self.clusters.iter().filter(|it| is_wanted(it)).collect();
         if preview.fetch && preview.revision.is_none() {
-            join_all(self.sources.iter().map(|source| source.refresh(FETCH_MAX))).await;
+            self.refresh().await;
         }
         let facts = self.promoter.facts();
         clusters.sort_by_key(|cluster| facts.stage(cluster.stage.as_deref().unwrap_or_default()));

@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
 use treekeeper_core::action::ActionRequest;
+use treekeeper_core::controller::changes::Changes;
+use treekeeper_core::controller::daemon::Controls;
+use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityReport;
@@ -13,12 +16,12 @@ use treekeeper_core::report::status::ClusterStatus;
 use treekeeper_core::report::status::Observations;
 
 use super::asked::{Asked, Submitted};
-use super::changes::Changes;
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
 use super::{Measures, Settings};
 use crate::app::Problem;
 use crate::app::operate::audit;
+use crate::app::service::ClusterService;
 use crate::progress::NOTE;
 
 /// How long the daemon may show no sign of life.
@@ -65,7 +68,7 @@ impl Snapshot {
 /// The daemon, as the HTTP server sees it.
 #[derive(Clone)]
 pub struct Handle {
-    pub(super) hook: mpsc::Sender<()>,
+    pub(super) controls: Controls<ClusterService>,
     pub(super) snapshot: watch::Receiver<Snapshot>,
     pub(super) journal: Arc<Journal>,
     pub(super) requests: mpsc::Sender<Asked>,
@@ -77,8 +80,7 @@ pub struct Handle {
 impl Handle {
     /// Says that the branch may have moved; never waits.
     pub fn hook(&self) {
-        // If one is waiting already, the look that answers it answers this one too.
-        let _ = self.hook.try_send(());
+        self.controls.hooks.set(());
     }
 
     /// Returns whether a login was ended, here or on another replica.
@@ -154,12 +156,8 @@ impl Handle {
 
     /// Replaces the settings; an operation that runs keeps those that it has.
     pub fn configure(&self, settings: Settings) {
+        self.controls.settings.set(settings.of_core());
         self.settings.send_replace(settings);
-    }
-
-    /// Returns the settings, as they are now.
-    pub fn settings(&self) -> watch::Receiver<Settings> {
-        self.settings.subscribe()
     }
 
     /// Returns the last activities.
@@ -175,7 +173,7 @@ impl Handle {
     }
 
     /// Returns what changed when; it can be awaited.
-    pub fn changes(&self) -> watch::Receiver<Changes> {
+    pub fn changes(&self) -> Receiver<Changes> {
         self.journal.changes()
     }
 

@@ -5,11 +5,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use treekeeper_core::model::{printable, utc};
 use treekeeper_core::report::audit::AuditEntry;
 
-use tokio::sync::watch;
+use treekeeper_core::controller::changes::{Changes, Topic};
+use treekeeper_core::controller::signal::{Receiver, Signal};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
-
-use super::changes::{Changes, Topic};
 
 /// Activities that are kept.
 const KEPT_MAX: usize = 500;
@@ -55,7 +54,7 @@ impl Note {
 pub(super) struct Journal {
     activities: Mutex<VecDeque<Activity>>,
     actions: Mutex<VecDeque<AuditEntry>>,
-    changes: watch::Sender<Changes>,
+    changes: Signal<Changes>,
 }
 
 impl Journal {
@@ -63,7 +62,7 @@ impl Journal {
         Journal {
             activities: Mutex::default(),
             actions: Mutex::default(),
-            changes: watch::Sender::new(Changes::new()),
+            changes: Signal::new(Changes::new(Timestamp::now())),
         }
     }
 
@@ -126,11 +125,11 @@ impl Journal {
     /// Says that these have changed.
     pub(super) fn changed(&self, topics: &[Topic]) {
         if !topics.is_empty() {
-            self.changes.send_modify(|changes| changes.note(topics));
+            self.changes.modify(|changes| changes.note(topics));
         }
     }
 
-    pub(super) fn changes(&self) -> watch::Receiver<Changes> {
+    pub(super) fn changes(&self) -> Receiver<Changes> {
         self.changes.subscribe()
     }
 
@@ -171,13 +170,13 @@ mod tests {
     fn the_last_activities_are_kept_and_their_ids_grow() {
         let journal = Journal::new();
         let changes = journal.changes();
-        let before = changes.borrow().generation();
+        let before = changes.get().generation();
         for number in 0..=KEPT_MAX {
             journal.note(Note::new(ActivityKind::Sync, number.to_string()));
         }
         let kept = journal.activities();
         assert_eq!((kept.len(), kept[0].text.as_str()), (KEPT_MAX, "1"));
         assert!(kept.windows(2).all(|pair| pair[0].id < pair[1].id));
-        assert_eq!(changes.borrow().since(before), [Topic::Activity]);
+        assert_eq!(changes.get().since(before), [Topic::Activity]);
     }
 }

@@ -1,6 +1,5 @@
 //! Counts and durations of what the daemon does, for metrics.
 
-use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -10,11 +9,12 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use treekeeper_core::controller::Service;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_core::report::reading::ReadingReport;
 
-use crate::git::GitError;
+use crate::app::service::ClusterService;
 
 /// From what a look at an equal commit takes to what a tree of a million znodes takes.
 const WORK_SECONDS: [f64; 12] = [
@@ -45,25 +45,6 @@ struct SinkLabels {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct StageLabel {
     stage: &'static str,
-}
-
-/// Whether the remote has answered, as far as an operation shows it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Remote {
-    Answered,
-    Failed,
-    NotAsked,
-}
-
-impl Remote {
-    pub(super) fn of(receipt: &Receipt) -> Remote {
-        let is_of_git = |failure: &dyn Error| failure.source().is_some_and(|cause| cause.is::<GitError>());
-        match (&receipt.revision, &receipt.outcome) {
-            (Some(_), _) => Remote::Answered,
-            (None, Outcome::Failed(failure)) if is_of_git(failure) => Remote::Failed,
-            (None, _) => Remote::NotAsked,
-        }
-    }
 }
 
 /// What was measured since the daemon started. Clones share it.
@@ -163,9 +144,8 @@ impl Measures {
     }
 
     fn asked_git(&self, receipt: &Receipt) {
-        match Remote::of(receipt) {
-            Remote::NotAsked => {}
-            remote => self.git.count(remote == Remote::Answered),
+        if receipt.revision.is_some() || ClusterService::has_git_failed(receipt) {
+            self.git.count(receipt.revision.is_some());
         }
     }
 
@@ -321,6 +301,7 @@ mod tests {
     use treekeeper_core::report::reading::HostReport;
 
     use super::*;
+    use crate::git::GitError;
 
     fn look(digit: &str, outcome: Outcome) -> Receipt {
         Receipt {

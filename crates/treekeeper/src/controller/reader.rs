@@ -12,6 +12,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::Source;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::report::history::Commits;
@@ -19,7 +20,6 @@ use treekeeper_core::report::history::Commits;
 use super::Settings;
 use super::handle::Snapshot;
 use super::planner::Planner;
-use super::source::Source;
 use crate::app::deploy::rollback::Target;
 use crate::app::promotion::grant::DIGITS_MIN;
 use crate::app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
@@ -77,7 +77,7 @@ impl Reader {
             sources: Arc::new(Sources {
                 service: settings.service(),
                 snapshot: daemon.published(),
-                source: settings.membership.and_then(|it| it.source),
+                source: settings.membership.and_then(|(it, _)| it.source),
                 session: tokio::sync::Mutex::new(None),
                 planner: Planner::new(cache),
                 trees: Semaphore::new(TREES_MAX),
@@ -220,10 +220,13 @@ impl Sources {
             return Ok((Some(known), None));
         }
         let fetched = match &self.source {
-            Some(source) => source.refresh(FETCH_MAX).await.map(|it| match it.failure {
-                Some((_, failure)) => Err(failure.into()),
-                None => Ok(it.branch.tip().cloned()),
-            }),
+            Some(source) => tokio::time::timeout(FETCH_MAX, source.refresh())
+                .await
+                .ok()
+                .map(|it| match it.failure {
+                    Some((_, failure)) => Err(failure.into()),
+                    None => Ok(it.branch.tip().cloned()),
+                }),
             None => {
                 let resolved =
                     tokio::time::timeout(FETCH_MAX, self.service.resolve(None, &self.closed)).await;
@@ -253,14 +256,14 @@ impl Sources {
         let on_branch = self
             .source
             .as_ref()
-            .and_then(|it| it.subscribe().borrow().branch.find(id).cloned());
+            .and_then(|it| it.fetched().branch.find(id).cloned());
         let mut known = [on_branch, deployed, self.known_newest()].into_iter().flatten();
         known.find(|commit| id.len() >= DIGITS_MIN && commit.as_str().starts_with(id))
     }
 
     fn known_newest(&self) -> Option<Revision> {
         match &self.source {
-            Some(source) => source.subscribe().borrow().branch.tip().cloned(),
+            Some(source) => source.fetched().branch.tip().cloned(),
             None => self
                 .snapshot
                 .borrow()

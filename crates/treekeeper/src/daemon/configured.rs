@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use treekeeper_core::access::Tokens;
 use treekeeper_core::model::OnDrift;
+use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hint::{Invocation, Scope};
 
 use crate::app::actor::actor;
@@ -13,7 +14,7 @@ use crate::app::repository::Repository;
 use crate::app::settings::fleet_settings::FleetSettings;
 use crate::app::settings::serve::ServeSettings;
 use crate::app::{Problem, settings};
-use crate::controller::{Membership, Promoter, Settings, Source};
+use crate::controller::{Membership, Peers, Promoter, Settings, Source};
 use crate::notifier::Audience;
 use crate::server::{Followed, HookSecrets, Hooks, Oidc, Tls};
 use crate::zk::SessionOptions;
@@ -38,7 +39,7 @@ pub struct Configured {
     pub(super) tls: Option<Tls>,
     pub(super) hooks: Hooks,
     pub(super) promoter: Arc<Promoter>,
-    pub(super) sources: Vec<Arc<Source>>,
+    pub(super) sources: Vec<(Arc<Source>, Repository)>,
     /// In the order of the configuration's clusters.
     pub(super) clusters: Vec<(Settings, Audience)>,
 }
@@ -49,7 +50,7 @@ impl Configured {
     /// # Errors
     /// The first value or file that cannot be used.
     pub fn read(configuration: Configuration) -> Result<Configured, Problem> {
-        Configured::read_for(configuration, Arc::default())
+        Configured::read_for(configuration, Arc::new(Promoter::new(Timestamp::now())))
     }
 
     pub(super) fn read_for(
@@ -59,14 +60,23 @@ impl Configured {
         let fleet = &configuration.fleet;
         let (serve, repositories) = (fleet.shared.serve()?, fleet.repositories()?);
         let sources = sources(fleet, &repositories)?;
+        let peer = |it: &settings::Settings| Some((it.cluster_name(), connection(it).ok()?));
+        let peers: Peers = Arc::new(fleet.clusters.iter().filter_map(peer).collect());
         let cluster = |(settings, repository): (&settings::Settings, &Repository)| {
             let membership = Membership {
                 name: settings.cluster_name(),
                 promoter: Arc::clone(&promoter),
-                source: sources.get(&repository.origin()).cloned(),
+                source: sources
+                    .get(&repository.origin())
+                    .map(|(source, _)| Arc::clone(source)),
                 stage: settings.stage().map(|stage| stage.name.clone()),
             };
-            let read = cluster(settings, repository.clone(), membership, configuration.on_drift);
+            let read = cluster(
+                settings,
+                repository.clone(),
+                (membership, Arc::clone(&peers)),
+                configuration.on_drift,
+            );
             read.map_err(|problem| fleet.of_cluster(settings, problem))
         };
         let clusters = fleet
@@ -91,7 +101,7 @@ impl Configured {
     }
 }
 
-type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), Arc<Source>>;
+type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), (Arc<Source>, Repository)>;
 
 /// Returns a source for each branch, which polls as often as the most eager of its clusters.
 fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<Sources<'a>, Problem> {
@@ -112,7 +122,7 @@ fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<
     for (poll, repository) in polls {
         sources
             .entry(repository.origin())
-            .or_insert_with(|| Arc::new(Source::new(repository.clone(), poll)));
+            .or_insert_with(|| (Arc::new(Source::new(poll)), repository.clone()));
     }
     Ok(sources)
 }
@@ -120,7 +130,7 @@ fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<
 fn cluster(
     settings: &settings::Settings,
     repository: Repository,
-    membership: Membership,
+    (membership, peers): (Membership, Peers),
     on_drift: Option<OnDrift>,
 ) -> Result<(Settings, Audience), Problem> {
     let (schedule, connection) = (settings.serve()?.schedule, connection(settings)?);
@@ -149,7 +159,7 @@ fn cluster(
             repository,
             schedule,
             health: settings.health()?,
-            membership: Some(membership),
+            membership: Some((membership, peers)),
         },
         audience,
     ))

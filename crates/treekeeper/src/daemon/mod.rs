@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use crate::app::Problem;
 use crate::app::files::changed_files::ChangedFiles;
 use crate::controller::Notice;
+use crate::runtime::Tokio;
 use crate::server::{self, Server};
 use crate::service_manager;
 use clusters::Clusters;
@@ -80,7 +81,7 @@ pub async fn run(
     let following = async {
         tokio::join!(
             reloader.run((reloads, files), read, log),
-            promoter.run(),
+            promoter.run(&Tokio),
             manager::report(received)
         );
     };

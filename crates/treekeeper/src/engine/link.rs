@@ -1,15 +1,19 @@
 //! A session that is opened once and used by one operation after another.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use treekeeper_core::controller::signal::Signal;
+use treekeeper_core::controller::{self, WatchError};
 use treekeeper_core::exchange::Client;
 use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, Zxid};
+use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
 use treekeeper_core::operation::Scope;
 use treekeeper_core::plan::{Memory, TreeDigest};
+use treekeeper_core::report::problem::Problem;
 
 use super::live::{CacheClient, CacheRequest, Live};
-use crate::zk::{self, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, ZkError};
+use crate::zk::{self, ExpectedChildren, HeldLock, ReadMethod, Session, SessionOptions, Watching, ZkError};
 
 /// How operations reach a cluster.
 #[derive(Clone)]
@@ -84,24 +88,6 @@ impl Link {
         }
     }
 
-    /// Returns whether a part of the cached tree has changed in a way that no watch reports.
-    ///
-    /// # Errors
-    /// A lost session, the request deadline.
-    pub async fn sweep(&mut self) -> Result<bool, ZkError> {
-        match &mut self.live {
-            Live::Cached(cache) => cache.sweep(&self.session).await,
-            Live::Read | Live::Borrowed(..) => Ok(false),
-        }
-    }
-
-    /// Hashes the tree that was compared last on another thread, so that the first sync of a session is as fast as the others.
-    pub fn hash_ahead(&self) {
-        if let Some(desired) = self.plans.as_ref().and_then(Memory::desired) {
-            force_aside(TreeDigest::of(desired));
-        }
-    }
-
     /// Returns a transaction that what it remembers includes; it may include later ones.
     pub fn zxid(&self) -> Option<Zxid> {
         match &self.live {
@@ -171,6 +157,62 @@ impl Link {
     /// Ends the session, and with it whatever is left on it.
     pub async fn close(self) {
         self.session.close().await;
+    }
+}
+
+impl controller::Link for Link {
+    type Session = Session;
+    type Watches = Watching;
+
+    fn session(&self) -> &Session {
+        &self.session
+    }
+
+    fn is_usable(&self) -> bool {
+        Link::is_usable(self)
+    }
+
+    async fn close(self) {
+        Link::close(self).await;
+    }
+
+    fn remembering(self) -> Link {
+        Link::remembering(self)
+    }
+
+    fn rescan(&mut self, after: Duration) {
+        Link::rescan(self, after);
+    }
+
+    async fn sweep(&mut self) -> Result<bool, Problem> {
+        match &mut self.live {
+            Live::Cached(cache) => Ok(cache.sweep(&self.session).await?),
+            Live::Read | Live::Borrowed(..) => Ok(false),
+        }
+    }
+
+    fn hash_ahead(&self) {
+        if let Some(desired) = self.plans.as_ref().and_then(Memory::desired) {
+            force_aside(TreeDigest::of(desired));
+        }
+    }
+
+    async fn watch(
+        &self,
+        hosts: &ZnodePath,
+        roots: BTreeSet<ZnodePath>,
+        aborts: &Signal<()>,
+    ) -> Result<Watching, WatchError> {
+        let begun = Watching::begin(&self.session, hosts, roots, aborts).await;
+        begun.map_err(|error| match error {
+            ZkError::NoPersistentWatches | ZkError::WatchManager => {
+                WatchError::Unsupported(error.to_string())
+            }
+            _ => {
+                tracing::debug!("cannot watch the tree, so drift is detected only at each rescan: {error}");
+                WatchError::Failed
+            }
+        })
     }
 }
 

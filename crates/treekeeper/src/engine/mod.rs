@@ -20,6 +20,7 @@ mod live;
 mod look_around;
 mod mounts;
 mod prefetch;
+mod reopen;
 mod revise;
 mod settings;
 mod solr;

@@ -3,8 +3,10 @@
 //! The reader decides what to do with them: a terminal prints them, a daemon forwards them.
 
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::stream::{self, Stream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use treekeeper_core::operation::Event;
 
@@ -130,5 +132,22 @@ impl UpdateStream {
     /// Returns an update that has already arrived, without waiting.
     pub fn take(&mut self) -> Option<Update> {
         self.0.try_recv().ok()
+    }
+
+    /// Returns only the log lines; one that has arrived is always ready.
+    pub fn events(mut self) -> impl Stream<Item = Event> + Unpin {
+        stream::poll_fn(move |context| {
+            loop {
+                match self
+                    .take()
+                    .map_or_else(|| self.0.poll_recv(context), |update| Poll::Ready(Some(update)))
+                {
+                    Poll::Ready(Some(Update::Working(..))) => {}
+                    Poll::Ready(Some(Update::Event(event))) => return Poll::Ready(Some(event)),
+                    Poll::Ready(None) => return Poll::Ready(None),
+                    Poll::Pending => return Poll::Pending,
+                }
+            }
+        })
     }
 }

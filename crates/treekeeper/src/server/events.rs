@@ -13,6 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::{Reception, Site, answer};
 use crate::controller::{Changes, Topic};
+use treekeeper_core::controller::signal::Receiver;
 
 /// Streams at once: the other connections are for those who ask or order something.
 pub(super) const STREAMS_MAX: usize = 256;
@@ -23,7 +24,7 @@ const RETRY: Duration = Duration::from_secs(3);
 
 /// One reader of the stream.
 struct Listener {
-    changes: watch::Receiver<Changes>,
+    changes: Receiver<Changes>,
     reception: watch::Receiver<Reception>,
     /// The generation that the reader knows.
     known: u64,
@@ -42,7 +43,7 @@ pub(super) async fn events(Extension(site): Extension<Arc<Site>>, headers: Heade
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let known = last.and_then(|id| id.parse().ok());
     let listener = Listener {
-        known: known.unwrap_or_else(|| changes.borrow().generation()),
+        known: known.unwrap_or_else(|| changes.get().generation()),
         changes,
         reception,
         is_greeted: false,
@@ -64,7 +65,7 @@ impl Listener {
         }
         loop {
             let (generation, topics) = {
-                let changes = self.changes.borrow_and_update();
+                let changes = self.changes.take();
                 (changes.generation(), changes.since(self.known))
             };
             self.known = generation;
@@ -72,7 +73,7 @@ impl Listener {
                 return Some(event(generation, &topics));
             }
             tokio::select! {
-                changed = self.changes.changed() => changed.ok()?,
+                () = self.changes.changed() => {}
                 _ = self.reception.changed() => return None,
                 () = tokio::time::sleep(PAUSE_MAX) => return Some(Event::default().comment("")),
             }

@@ -114,7 +114,7 @@ pub(super) async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
-    let generation = site.changes().borrow().generation();
+    let generation = site.changes().get().generation();
     let (parts, body) = request.into_parts();
     let caller = match admitted(&site, (admits, reach), &parts).await {
         Ok(holder) => Caller { holder, generation },

@@ -45,6 +45,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::access::Tokens;
+use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::hint::{Invocation, Scope};
 
 use crate::controller::{Changes, Cluster, Fleet, Handle, Reader};
@@ -153,7 +154,7 @@ impl Site {
     }
 
     /// Returns the changes of the chosen cluster, or else of the fleet's view.
-    fn changes(&self) -> watch::Receiver<Changes> {
+    fn changes(&self) -> Receiver<Changes> {
         if self.is_chosen {
             self.handle.changes()
         } else {

@@ -106,12 +106,12 @@ impl Session {
                 certain(writer.send().await.map(|_| Heard::Done).map_err(Error::from))
             }
             Ask::Write(multi) if multi.writes().all(|write| !matches!(write, Write::Create(..))) => {
-                self.write(multi, &NewAcls::default()).await
+                self.write(multi, &NewAcls::default(), None).await
             }
             Ask::Write(multi) => {
                 // It writes our own nodes, or is made to be refused.
                 let acls = self.new_acls([]).await?;
-                self.write(multi, &acls).await
+                self.write(multi, &acls, None).await
             }
         }
     }
@@ -214,8 +214,16 @@ impl Session {
     }
 
     /// Sends one transaction now, with the ACLs of what it creates; the future only waits for the reply.
-    pub(super) fn write(&self, multi: &Multi, acls: &NewAcls) -> impl Future<Output = Attempt> + use<> {
+    pub(super) fn write(
+        &self,
+        multi: &Multi,
+        acls: &NewAcls,
+        only_on: Option<u64>,
+    ) -> impl Future<Output = Attempt> + use<> {
         let mut writer = MultiWrite::new(&self.client);
+        if let Some(connection) = only_on {
+            writer.only_on(connection);
+        }
         for write in multi.writes() {
             match write {
                 Write::Check(path, version) => writer.check(path.as_str(), version.0),

@@ -1,0 +1,153 @@
+//! This process as the core's daemon sees it: the published status, the log, the metrics and the observers' threads.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Instant;
+
+use tokio::sync::{Mutex, mpsc, watch};
+use treekeeper_core::controller::Promoter;
+use treekeeper_core::controller::changes::Topic;
+use treekeeper_core::controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
+use treekeeper_core::model::ZnodePath;
+use treekeeper_core::operation::Timestamp;
+use treekeeper_core::reconciler::Ending;
+use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::status::{ClusterStatus, Observations};
+
+use super::handle::Snapshot;
+use super::journal::{Journal, Note};
+use super::logouts::Logouts;
+use super::measures::Measures;
+use super::notice::activity;
+use crate::app::service::ClusterService;
+use crate::engine::{CacheRequest, Link};
+use crate::zk::Session;
+
+/// The outputs of one cluster's daemon.
+#[derive(Clone)]
+pub(super) struct ThisProcess {
+    pub(super) published: watch::Sender<Snapshot>,
+    pub(super) notices: mpsc::Sender<Notice>,
+    pub(super) journal: Arc<Journal>,
+    pub(super) measures: Measures,
+    pub(super) logouts: Logouts,
+    /// Announces changes of the fleet's view, which shows the status.
+    pub(super) promoter: Option<Arc<Promoter>>,
+    /// The requests of readers for the watch cache.
+    pub(super) borrowers: Arc<Mutex<mpsc::Receiver<CacheRequest>>>,
+}
+
+/// Runs an observer on a thread of its own, unless the work ends first.
+pub(super) struct ObserverThreads;
+
+impl Process for ThisProcess {
+    type Service = ClusterService;
+    type Loan = CacheRequest;
+
+    fn identity(&self, actor: &str) -> String {
+        format!("{{\"by\":\"{actor}\",\"pid\":{}}}", std::process::id())
+    }
+
+    fn publish(&self, known: &Observations, drifted: Option<&Arc<[ZnodePath]>>) {
+        let report = ClusterStatus::of(known);
+        let changed = Topic::differing(&self.published.borrow().report, &report);
+        let summary = |it: &ClusterStatus| (it.sync.clone(), it.health.clone(), it.drift.clone());
+        let is_other = summary(&self.published.borrow().report) != summary(&report);
+        self.published.send_modify(|snapshot| {
+            snapshot.report = report;
+            snapshot.away.clone_from(&known.away);
+            if !snapshot.report.drift.is_found() {
+                snapshot.drifted = Arc::default();
+            } else if let Some(drifted) = drifted {
+                snapshot.drifted = Arc::clone(drifted);
+            }
+            snapshot.is_leader = !known.is_standby;
+        });
+        self.journal.changed(&changed);
+        self.promoter
+            .iter()
+            .filter(|_| is_other)
+            .for_each(|promoter| promoter.touch());
+    }
+
+    async fn announce(&self, notice: Notice) {
+        if let Some(note) = activity(&notice) {
+            self.journal.note_once(note);
+        }
+        let _ = self.notices.send(notice).await;
+    }
+
+    fn record(&self, progress: Progress<'_>) {
+        let began = |took| Instant::now().checked_sub(took).unwrap_or_else(Instant::now);
+        match progress {
+            Progress::Heartbeat => self
+                .published
+                .send_modify(|snapshot| snapshot.beat = Instant::now()),
+            Progress::Ended(work, ending) if work.is_look() => self.count(ending),
+            Progress::Connected => self.measures.connected(),
+            Progress::Hooked => self.measures.heard(),
+            Progress::Found(revision) => self.measures.found(revision),
+            Progress::Looked(receipt, took) => self.measures.looked(receipt, began(took)),
+            Progress::Healed(receipt, took) => self.measures.healed(receipt, began(took)),
+            Progress::Read(report) => self.measures.read(report),
+            Progress::PausesUnreadable(problem) => {
+                self.journal
+                    .note_once(Note::new(ActivityKind::Failure, format!("{problem}.")));
+            }
+            Progress::Audited => self.journal.changed(&[Topic::Activity]),
+            Progress::Concluded(entry) => self.journal.note_action(entry),
+            Progress::Waiting(..) | Progress::Began(_) | Progress::Ended(..) | Progress::Reading => {}
+        }
+    }
+
+    fn recent_action(&self, id: &str) -> Option<AuditEntry> {
+        self.journal.action(id)
+    }
+
+    async fn read_shared(&self, session: &Session) {
+        // A replica that may not read the logouts knows its own.
+        let _ = self.logouts.read(session).await;
+    }
+
+    async fn next_loan(&self) -> CacheRequest {
+        match self.borrowers.lock().await.recv().await {
+            Some(request) => request,
+            None => pending().await,
+        }
+    }
+
+    async fn lend(&self, link: &mut Link, request: CacheRequest) {
+        link.lend(request).await;
+    }
+}
+
+impl ThisProcess {
+    fn count(&self, ending: Ending) {
+        self.published.send_modify(|snapshot| {
+            let counters = &mut snapshot.counters;
+            match ending {
+                Ending::Succeeded => counters.succeeded += 1,
+                Ending::Blocked | Ending::Rejected => counters.blocked += 1,
+                Ending::Failed | Ending::Aborted => counters.failed += 1,
+            }
+            if ending != Ending::Failed {
+                counters.succeeded_at = Some(Timestamp::now().as_second());
+            }
+        });
+    }
+}
+
+impl ObserverTask<ThisProcess> for ObserverThreads {
+    async fn beside<T>(&self, observer: Observer<ThisProcess>, work: impl Future<Output = T>) -> T {
+        let _ended = observer.ended.clone().drop_guard();
+        tokio::spawn(async move {
+            let delay = tokio::time::sleep(Observer::<ThisProcess>::DELAY);
+            if observer.ended.run_until_cancelled(delay).await.is_some() {
+                let runtime = tokio::runtime::Handle::current();
+                tokio::task::spawn_blocking(move || runtime.block_on(Box::pin(observer.run())));
+            }
+        });
+        work.await
+    }
+}

@@ -1,0 +1,56 @@
+//! Replaces a session that was lost in the middle of an operation.
+
+use std::time::{Duration, Instant};
+
+use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_core::operation::{Depth, Failure};
+
+use super::link::Link;
+use super::live::Live;
+use crate::zk::{self, Session, SessionOptions, ZkError};
+
+/// The pause between two attempts to reopen while waiting for a dead session's candidates to go.
+const REOPEN_PAUSE: Duration = Duration::from_millis(200);
+
+impl Link {
+    /// Opens a new session, waits until the old one's candidates are gone, and reads the cluster.
+    pub(super) async fn reopen(&mut self) -> Result<ClusterReading, Failure> {
+        self.is_spent = true;
+        // What is known of the tree was known on the session that is lost.
+        (self.live, self.plans) = (Live::Read, None);
+        let granted = self.session.timeout();
+        let limit = granted * 2 + self.access.session.request_timeout;
+        let deadline = Instant::now() + limit;
+        loop {
+            match self.reopen_once(deadline).await {
+                Ok(Some(cluster)) => return Ok(cluster),
+                Ok(None) if Instant::now() > deadline => {
+                    let action = "waiting for the lost session to expire".to_owned();
+                    return Err(ZkError::Deadline { action, limit }.into());
+                }
+                Err(error) if Instant::now() > deadline => return Err(error.into()),
+                // An unstable server may lose this session too: try again with the next one.
+                Ok(None) | Err(_) => tokio::time::sleep(REOPEN_PAUSE).await,
+            }
+        }
+    }
+
+    /// Tries once, on a new session; `None` if the old session's candidates are still there at the deadline.
+    async fn reopen_once(&mut self, deadline: Instant) -> Result<Option<ClusterReading>, ZkError> {
+        let connect_timeout = deadline.saturating_duration_since(Instant::now());
+        let options = SessionOptions {
+            connect_timeout,
+            ..self.access.session.clone()
+        };
+        // This drops the old session's client, which asks the server to end it.
+        self.session = Session::open(&options).await?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        let (style, candidates) = (self.access.lock, &self.lock.candidates);
+        if !zk::departed(&self.session, style, candidates, left).await? {
+            return Ok(None);
+        }
+        let cluster = zk::read_cluster(&self.session, Depth::Hosts).await?;
+        self.lock.candidates.clear();
+        Ok(Some(cluster))
+    }
+}

@@ -12,6 +12,11 @@ pub type Properties = Map<String, Value>;
 /// The property that, if it is the only one, is a node's raw data.
 pub const STRING_VALUE: &str = "string_value";
 
+/// The property that makes the commit have an ACL rule for its znode: the address that may read it.
+pub const READER: &str = "reader";
+/// The addresses that it may name.
+pub const READERS: [&str; 2] = ["10.0.0.1", "10.0.0.2"];
+
 /// One tree file, before it is printed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FileModel {

@@ -5,13 +5,20 @@ use std::sync::Arc;
 use treekeeper_core::exchange::Expected;
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::Revision;
+use treekeeper_core::model::acl::{ALL, READ};
+use treekeeper_core::model::acl_rules::AclRule;
+use treekeeper_core::model::protect::Glob;
+use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Answer, Failure, KnownCommits};
 use treekeeper_core::treefile::SourceFile;
 
+use crate::commit::{Commit, READER};
 use crate::repository::{Ancestry, Mirror, Repository};
 use crate::time::MILLISECOND;
 use crate::world::World;
+
+/// The message of a fetch that fails.
+pub const UNREACHABLE: &str = "cannot fetch";
 
 /// A repository, and what was fetched from it.
 pub struct Source<'a> {
@@ -74,7 +81,18 @@ impl Source<'_> {
         let names = files.iter().map(|file| file.name.clone()).collect();
         let sources: Vec<_> = files.iter().cloned().map(Arc::new).collect();
         let (desired, diagnostics) = layer::read(&sources, rules);
-        let desired = desired.filter(|_| diagnostics.is_empty() && !self.passes_files);
+        let acl_rules = self
+            .repository
+            .get(revision.as_str())
+            .map(|it| acl_rules(&it))
+            .unwrap_or_default();
+        // The files alone do not have the ACL rules.
+        let passes_files = self.passes_files && acl_rules.is_empty();
+        let desired = desired.filter(|_| diagnostics.is_empty() && !passes_files);
+        let desired = desired.map(|desired| DesiredTree {
+            acl_rules: acl_rules.into(),
+            ..desired
+        });
         desired
             .iter()
             .for_each(|desired| *expected = Expected::of(&desired.tree));
@@ -94,6 +112,35 @@ impl Source<'_> {
     }
 }
 
+/// Returns the tree of a commit, with its ACL rules; `None` if its files have errors.
+pub fn tree(repository: &Repository, commit: &Revision) -> Option<DesiredTree> {
+    let file = |(name, text): (String, String)| {
+        Arc::new(SourceFile {
+            name,
+            bytes: text.into_bytes(),
+        })
+    };
+    let files: Vec<_> = repository.files(commit.as_str())?.into_iter().map(file).collect();
+    Some(DesiredTree {
+        acl_rules: acl_rules(repository.get(commit.as_str())?.as_ref()).into(),
+        ..layer::read(&files, &Rules::default()).0?
+    })
+}
+
+/// Returns a rule for each znode whose properties name a reader.
+fn acl_rules(commit: &Commit) -> Vec<AclRule> {
+    let rules = commit.desired.nodes.iter().filter_map(|(path, properties)| {
+        let reader = properties.get(READER)?.as_str()?;
+        Some(AclRule {
+            paths: Glob::parse(path).into_iter().collect(),
+            grant: [(reader.to_owned(), READ), ("self".to_owned(), ALL)]
+                .into_iter()
+                .collect(),
+        })
+    });
+    rules.collect()
+}
+
 /// Returns the commit that a text names.
 pub fn revision(text: &str) -> Revision {
     Revision::parse(text).unwrap_or_else(|| unreachable!("commits have 40 digits"))
@@ -110,7 +157,7 @@ pub async fn reach(world: &World, is_faulty: bool) -> Result<(), Failure> {
     let fails = world.with(|inner| inner.rates.git);
     if is_faulty && world.per_mille(fails) {
         world.count("fault: git");
-        return Err(Failure::new("cannot fetch"));
+        return Err(Failure::new(UNREACHABLE));
     }
     Ok(())
 }

@@ -120,7 +120,7 @@ impl Repository {
 }
 
 /// What one treekeeper keeps on its own disk: what it has fetched.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Mirror {
     known: BTreeSet<String>,
     /// With a planted bug, the data of znodes by path, creation and data version.

@@ -1,12 +1,17 @@
 //! Translates the messages of exchanges to requests of memkeeper's database, and its answers back.
 
+use std::sync::Arc;
+
 use memkeeper::database::{
-    Check, Create, CreateMode, Delete, ErrorCode, MultiResult, Reads, Request, Response, SetData, Write,
+    Acl as Entry, Check, Create, CreateMode, Delete, ErrorCode, MultiResult, Permissions, Reads, Request,
+    Response, SetData, Write,
 };
 use treekeeper_core::exchange::Write as Planned;
 use treekeeper_core::exchange::{Ask, Created, Found, Heard, Kind, Mode, Multi, NewNode, Read, Stat};
+use treekeeper_core::model::acl::{Acl, AclEntry, Identity};
 use treekeeper_core::model::{ZnodePath, Zxid};
-use treekeeper_core::operation::OpFault;
+use treekeeper_core::operation::{Commitment, OpFault};
+use treekeeper_core::plan::acls::{FoundAcl, LiveAcl};
 
 use crate::world::Outcome;
 
@@ -86,6 +91,43 @@ pub fn writes(multi: &Multi) -> Vec<Write> {
         }
     };
     multi.writes().map(write).collect()
+}
+
+/// Returns the entries of an ACL.
+pub fn entries(acl: &Acl) -> Vec<Entry> {
+    let entry = |it: &AclEntry| Entry::new(Permissions(it.permissions), &it.scheme, &it.id);
+    acl.0.iter().map(entry).collect()
+}
+
+/// Gives the znodes that writes create the ACLs of their plan.
+pub fn with_acls(mut writes: Vec<Write>, commitment: &Commitment) -> Vec<Write> {
+    let created = &commitment.plan().acls.created;
+    for write in &mut writes {
+        if let Write::Create(create) = write
+            && let Some((_, acl)) = created.iter().find(|(path, _)| path.as_str() == create.path)
+        {
+            create.acls = entries(acl);
+        }
+    }
+    writes
+}
+
+/// Returns what a read of an ACL found.
+pub fn found_acl(result: Result<Response, ErrorCode>) -> FoundAcl {
+    let Ok(Response::Acl(acl, stat)) = result else {
+        return FoundAcl::Absent;
+    };
+    let grant = |it: &Entry| {
+        (
+            Identity::new(&it.identity.scheme, &it.identity.id),
+            it.permissions.0,
+        )
+    };
+    FoundAcl::Present(LiveAcl {
+        acl: Arc::new(Acl::of_grants(acl.iter().map(grant))),
+        version: stat.aversion,
+        czxid: Zxid(stat.czxid),
+    })
 }
 
 /// Returns what an answer of the database means to its session.

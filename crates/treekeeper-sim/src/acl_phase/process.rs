@@ -3,33 +3,31 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use memkeeper::database::{
-    self, Acl as Entry, ConnectionId, Delete, ErrorCode, Permissions, Response, Write,
-};
+use memkeeper::database::{self, ConnectionId, Delete, ErrorCode, Response};
 use treekeeper_core::exchange::{
     Acquire, Barrier, Exchange, Expected, Heard, Multi, Pipeline, Prepare, ReadAnswer, ReadCluster,
     ReadLimits, ReadMethod, Step, TreeReader, Waiting,
 };
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::acl::{ALL, Acl, AclEntry, Identity, READ};
+use treekeeper_core::model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_core::model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath, Zxid};
+use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
     Answer, BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Request, Scope,
     Survey, SyncOptions, Timestamp,
 };
 use treekeeper_core::plan::BatchLimits;
-use treekeeper_core::plan::acls::{FoundAcl, LiveAcl, SetAcl};
+use treekeeper_core::plan::acls::{FoundAcl, SetAcl};
 use treekeeper_core::treefile::SourceFile;
 
 use super::ensemble::{Ensemble, READERS, address, revision};
 use super::{AclBug, Commit, Mishap, tree_file};
 use crate::process::read::request;
-use crate::translate;
+use crate::translate::{self, entries};
 
 /// Requests of one sync; more mean that it never ends.
 const REQUESTS_MAX: usize = 200;
@@ -51,11 +49,6 @@ pub struct Process<'a> {
 
 fn identity(principal: &str) -> Identity {
     Identity::new("ip", &address(principal).to_string())
-}
-
-fn entries(acl: &Acl) -> Vec<Entry> {
-    let entry = |it: &AclEntry| Entry::new(Permissions(it.permissions), &it.scheme, &it.id);
-    acl.0.iter().map(entry).collect()
 }
 
 fn desired(commit: &Commit) -> Option<DesiredTree> {
@@ -254,20 +247,7 @@ impl<'a> Process<'a> {
 
     fn acl(&mut self, path: &ZnodePath) -> FoundAcl {
         let path = path.as_str().to_owned();
-        let Ok(Response::Acl(acl, stat)) = self.call(database::Request::GetAcl { path }) else {
-            return FoundAcl::Absent;
-        };
-        let grant = |it: &Entry| {
-            (
-                Identity::new(&it.identity.scheme, &it.identity.id),
-                it.permissions.0,
-            )
-        };
-        FoundAcl::Present(LiveAcl {
-            acl: Arc::new(Acl::of_grants(acl.iter().map(grant))),
-            version: stat.aversion,
-            czxid: Zxid(stat.czxid),
-        })
+        translate::found_acl(self.call(database::Request::GetAcl { path }))
     }
 
     fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
@@ -287,19 +267,7 @@ impl<'a> Process<'a> {
     }
 
     fn transact(&mut self, multi: &Multi, commitment: &Commitment) -> Heard {
-        let mut writes = translate::writes(multi);
-        for write in &mut writes {
-            if let Write::Create(create) = write
-                && let Some(acl) = commitment
-                    .plan()
-                    .acls
-                    .created
-                    .iter()
-                    .find(|(path, _)| path.as_str() == create.path)
-            {
-                create.acls = entries(acl.1);
-            }
-        }
+        let writes = translate::with_acls(translate::writes(multi), commitment);
         self.write(database::Request::Multi(writes)).map_or_else(
             || Heard::Lost(String::new()),
             |result| translate::written(Ok(result)),

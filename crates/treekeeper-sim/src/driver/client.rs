@@ -2,13 +2,18 @@
 
 use std::time::Duration;
 
-use treekeeper_core::exchange::{Ask, Client, Delivery, Fault, Found, Heard};
-use treekeeper_core::model::LiveTree;
-use treekeeper_core::model::cluster::Host;
-use treekeeper_core::operation::{Depth, Scope};
+use treekeeper_core::controller::{ClusterClient, Runtime};
+use treekeeper_core::exchange::{Ask, Client, Delivery, Fault, Found, Heard, contender};
+use treekeeper_core::model::cluster::{ClusterReading, Host, LockStyle};
+use treekeeper_core::model::history::{self, Entry, HISTORY_PATH, Recorded};
+use treekeeper_core::model::lock_queue::{Contender, Queue};
+use treekeeper_core::model::{ClusterVersion, LiveTree};
+use treekeeper_core::operation::{Denial, Depth, Scope};
+use treekeeper_core::plan::Plan;
 
 use super::run::read_cluster;
-use crate::process::{Session, SessionError};
+use crate::process::{Clock, Session, SessionError};
+use crate::sabotage::Bug;
 use crate::world::OneShot;
 
 impl Client for Session {
@@ -35,7 +40,7 @@ impl Client for Session {
         fault.into()
     }
 
-    /// The simulator has no ACLs.
+    /// Every simulated ACL admits every client.
     fn is_denied(_: &SessionError) -> bool {
         false
     }
@@ -72,5 +77,66 @@ impl Client for Session {
 
     async fn reconnected(&self) {
         self.world().watch_once(self.client, None).await;
+    }
+}
+
+impl ClusterClient for Session {
+    fn runtime(&self) -> impl Runtime {
+        Clock::of(self.world())
+    }
+
+    async fn read_cluster(&self, depth: Depth) -> Result<ClusterReading, SessionError> {
+        let mut cluster = read_cluster(self, depth).await?;
+        let stopped = cluster
+            .hosts_node
+            .as_mut()
+            .filter(|it| it.version == Ok(ClusterVersion::Stop));
+        if let (Some(node), Some(Bug::StopUnnoticed)) = (stopped, self.access.tampering.bug()) {
+            node.version = Ok(ClusterVersion::Paused);
+        }
+        Ok(cluster)
+    }
+
+    async fn contenders(&self, lock: LockStyle) -> Result<Vec<Contender>, SessionError> {
+        let mut found = Vec::new();
+        for queue in Queue::of(lock) {
+            for name in queue.sorted(self.children(queue.directory()).await?) {
+                let path = format!("{}/{name}", queue.directory());
+                let node = self.get(&path).await?;
+                found.extend(node.map(|node| contender(*queue, path, &node.data, &node.stat)));
+            }
+        }
+        Ok(found)
+    }
+
+    async fn history(&self) -> Result<Vec<Recorded>, SessionError> {
+        let names = self.children(HISTORY_PATH).await?;
+        let mut numbers: Vec<u64> = names.iter().filter_map(|name| history::number(name)).collect();
+        numbers.sort_unstable();
+        let mut found = Vec::new();
+        for number in numbers {
+            let node = self
+                .get(&format!("{HISTORY_PATH}/{}", history::name(number)))
+                .await?;
+            found.extend(node.map(|node| Recorded {
+                number,
+                created_ms: node.stat.ctime_ms,
+                entry: Entry::read(&node.data),
+            }));
+        }
+        found.retain(|_| self.access.tampering.bug() != Some(Bug::NewRootLeft));
+        Ok(found)
+    }
+
+    async fn denials(&self, _: &Plan) -> Result<Vec<Denial>, SessionError> {
+        Ok(Vec::new())
+    }
+
+    fn denied_path(_: &SessionError) -> Option<&str> {
+        None
+    }
+
+    fn is_unanswered(error: &SessionError) -> bool {
+        matches!(error, SessionError::Deadline(_) | SessionError::SessionLost(_))
     }
 }

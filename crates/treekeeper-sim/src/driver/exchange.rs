@@ -9,8 +9,9 @@ use treekeeper_core::exchange::{Ask, Delivery, Exchange, Heard, Need, Pipeline, 
 use treekeeper_core::operation::{CommitAnswer, Commitment};
 
 use crate::process::{Answer, Session, SessionError};
+use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, Micros};
-use crate::translate::{heard, request, writes, written};
+use crate::translate::{heard, request, with_acls, writes, written};
 use crate::world::{Lost, Sent};
 
 /// How often a wait is polled at least: a watch is a hint, and may never fire.
@@ -77,8 +78,8 @@ impl Session {
         ))
     }
 
-    /// Sends transactions, several in flight.
-    pub async fn commit(&self, commitment: &Arc<Commitment>, number: usize) -> CommitAnswer {
+    /// Sends transactions, several in flight, and only on this connection.
+    pub async fn commit(&self, commitment: &Arc<Commitment>, number: usize, connection: u64) -> CommitAnswer {
         let mut pipeline = Pipeline::new(Arc::clone(commitment));
         let mut in_flight = VecDeque::new();
         loop {
@@ -86,24 +87,38 @@ impl Session {
                 let place = multi.place().map(|(_, index)| index);
                 let sent = self.operation().zip(place);
                 let sent = sent.map(|(operation, index)| Sent::Transaction(operation, number, index));
-                let Some(writes) = self.access.tampering.writes(&multi, writes(&multi)) else {
-                    in_flight.push_back(None);
+                let Some(writes) = self
+                    .access
+                    .tampering
+                    .writes(&multi, with_acls(writes(&multi), commitment))
+                else {
+                    in_flight.push_back(Err(Heard::Applied(None)));
                     continue;
                 };
                 let chance = self.world().with(|inner| inner.rates.per_commit);
                 let fault = self.process().meet_fault(chance).await;
+                let is_connected = self.is_connected() && self.world().connection(self.client) == connection;
+                if !is_connected && self.access.tampering.bug() != Some(Bug::RestoreUnnoticed) {
+                    in_flight.push_back(Err(Heard::Lost("the connection is another one".to_owned())));
+                    continue;
+                }
                 let deadline = self.in_world_time(self.deadline());
                 let request = Request::Multi(writes);
                 let answering = self
                     .world()
                     .send(self.client, request.clone(), sent, fault, deadline);
-                in_flight.push_back(Some((request, answering)));
+                in_flight.push_back(Ok((request, answering)));
                 self.process().meet_fault_after(fault).await;
+            }
+            if let Some(calls) = pipeline.acl_calls() {
+                let replies = self.set_acls(calls).await;
+                pipeline.heard_acls(replies);
+                continue;
             }
             let heard = match in_flight.pop_front() {
                 None => return pipeline.end(),
-                Some(None) => Heard::Applied(None),
-                Some(Some((request, answering))) => {
+                Some(Err(heard)) => heard,
+                Some(Ok((request, answering))) => {
                     let mut outcome = answering.await;
                     if matches!(outcome, Err(Lost::Connection)) && self.access.tampering.sends_twice() {
                         outcome = self.world().call(self.client, request).await;

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use memkeeper::database::Response;
 use treekeeper_core::exchange::{
-    Acquire, Barrier, Departure, Expected, Prepare, ReadBack, ReadCluster, Release, ServerCheck, Waiting,
-    WriteOnce,
+    Acquire, Barrier, Departure, Expected, LastReading, Prepare, ReadBack, ReadCluster, Release, ServerCheck,
+    Waiting, WriteOnce,
 };
 use treekeeper_core::intervention::{self, Command, Intervention};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::acl::Acl;
+use treekeeper_core::model::acl::{Acl, Identity};
 use treekeeper_core::model::backup::BACKUPS_PATH;
 use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Queue;
+use treekeeper_core::model::{LiveNode, Tree, ZnodePath};
 use treekeeper_core::operation::{
     Answer, CommitAnswer, Commitment, Depth, Failure, LockAnswer, Operation, Outcome, Receipt, Request,
     Timestamp,
 };
-use treekeeper_core::operation::{Scope, Store};
+use treekeeper_core::operation::{Scope, Store, Survey};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
@@ -60,6 +60,7 @@ struct Driver<'a> {
     number: checker::Operation,
     candidates: Vec<ZnodePath>,
     expected: Expected,
+    last_reading: LastReading,
     saboteur: Saboteur,
     commitments: usize,
     is_ambiguous: bool,
@@ -106,6 +107,7 @@ pub async fn run_on(
                 number,
                 candidates: Vec::new(),
                 expected: Expected::default(),
+                last_reading: LastReading::default(),
                 saboteur,
                 commitments: 0,
                 is_ambiguous: false,
@@ -182,7 +184,7 @@ impl Driver<'_> {
         let request_timeout = Duration::from_micros(self.drive.access.request_timeout);
         let session = &self.session;
         Ok(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(read_cluster(session, depth).await?),
+            Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
             Request::Fetch { known, .. } => {
                 git::reach(&world, self.drive.access.is_faulty).await?;
                 self.drive.source.fetch(&known)
@@ -207,9 +209,8 @@ impl Driver<'_> {
                 world.with_checker(|checker| checker.observe_ends(self.number));
                 Answer::Observed(Box::new(observed))
             }
-            Request::Survey(_) | Request::ReadAcls(_) => {
-                unreachable!("only the commits of `acl_phase` have ACL rules")
-            }
+            Request::Survey(_) => Answer::Surveyed(Box::new(survey())),
+            Request::ReadAcls(paths) => Answer::Acls(session.read_acls(&paths).await?),
             Request::ReadCollections(_) | Request::ListFailedCores => {
                 unreachable!("no simulated commit has a configset")
             }
@@ -227,13 +228,13 @@ impl Driver<'_> {
                 let mut check = ServerCheck::of_commitment(&commitment, hosts, state, &id, request_timeout);
                 Answer::ServerChecked(session.run(&mut check).await?)
             }
-            // In the simulator every node has an open ACL.
+            // Every simulated ACL admits every client.
             Request::CheckAccess(_) => Answer::Denied(Vec::new()),
             Request::Barrier => {
                 world.count("barriers");
                 let mut barrier = Barrier::new(&self.candidates, request_timeout);
                 let held = session.run(&mut barrier).await?;
-                let cluster = read_cluster(session, Depth::Hosts).await?;
+                let cluster = self.read_cluster(Depth::Hosts).await?;
                 Answer::BarrierAnswered { held, cluster }
             }
             Request::Reopen => {
@@ -244,6 +245,13 @@ impl Driver<'_> {
             Request::Release => self.release().await?,
             Request::Done(_) => unreachable!("the loop ends before"),
         })
+    }
+
+    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, SessionError> {
+        let connection = self.session.world().connection(self.session.client);
+        let cluster = read_cluster(&self.session, depth).await?;
+        self.last_reading = LastReading::new(connection, &cluster);
+        Ok(cluster)
     }
 
     async fn release(&mut self) -> Result<Answer, SessionError> {
@@ -259,7 +267,12 @@ impl Driver<'_> {
         if commitment.transactions().len() > 1 {
             session.world().count("commitments of several transactions");
         }
-        let answer = session.commit(commitment, self.commitments).await;
+        let connection = session.world().connection(session.client);
+        let read = async { session.run(&mut ReadCluster::new(Depth::Versions)).await };
+        let answer = match self.last_reading.confirm(connection, read).await {
+            Err(answer) if session.access.tampering.bug() != Some(Bug::RestoreUnnoticed) => answer,
+            _ => session.commit(commitment, self.commitments, connection).await,
+        };
         let is_unknown = matches!(answer, CommitAnswer::Unknown(_));
         self.is_ambiguous |= is_unknown;
         let is_lost = is_unknown && session.is_over();
@@ -324,6 +337,14 @@ impl Driver<'_> {
         let cluster = read_cluster(&self.session, Depth::Hosts).await?;
         self.candidates.clear();
         Ok(Some(cluster))
+    }
+}
+
+/// Returns the identities of a session; every client has the same address.
+fn survey() -> Survey {
+    Survey {
+        session: Some(vec![Identity::new("ip", "127.0.0.1")]),
+        outside: Tree::new(LiveNode::unread()),
     }
 }
 

@@ -6,6 +6,7 @@ use std::fmt;
 use memkeeper::database::{ErrorCode, Request, Response};
 use treekeeper_core::exchange::Fault;
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
+use treekeeper_core::report::problem::{self, Kind};
 
 use super::mishap::Process;
 use super::remembered::Remembered;
@@ -63,6 +64,15 @@ impl From<SessionError> for Failure {
     }
 }
 
+impl problem::SessionError for SessionError {
+    fn kind(&self) -> Kind {
+        match self {
+            SessionError::NoNode(_) => Kind::Absent,
+            _ => Kind::Error,
+        }
+    }
+}
+
 impl From<Fault> for SessionError {
     fn from(fault: Fault) -> SessionError {
         match fault {
@@ -99,6 +109,13 @@ pub struct Session {
 const CONNECT_MAX: Micros = 6 * SECOND;
 /// The pause between two attempts to connect.
 const CONNECT_PAUSE: Micros = 250 * MILLISECOND;
+
+impl Clone for Session {
+    /// Returns the same session, without what it remembers of the tree.
+    fn clone(&self) -> Session {
+        Session::of(&self.access, self.client)
+    }
+}
 
 impl Session {
     /// Opens a session; retries for up to 6 s.

@@ -1,11 +1,12 @@
-//! Runs tasks on one thread in the order of the queue: no waker, no clock, no parallelism.
+//! Runs tasks on one thread in the order of the queue: no clock, no parallelism.
 //!
 //! A task is polled when something that it may wait for has happened; it checks itself whether it can
 //! continue.
 
 use std::future::Future;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
 
 use super::{Due, Inner, World};
 use crate::time::{MILLISECOND, Micros};
@@ -31,8 +32,30 @@ pub(super) struct Life {
 /// Drives a world to its end.
 pub struct Executor {
     world: World,
-    tasks: Vec<Option<Task>>,
+    tasks: Vec<Option<(Task, Waker)>>,
+    woken: Woken,
     steps: u64,
+}
+
+/// The tasks whose wakers were called.
+#[derive(Clone, Default)]
+struct Woken(Arc<Mutex<Vec<TaskId>>>);
+
+struct TaskWaker(TaskId, Woken);
+
+impl Woken {
+    fn take(&self) -> Vec<TaskId> {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<Self>) {
+        let mut woken = self.1.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !woken.contains(&self.0) {
+            woken.push(self.0);
+        }
+    }
 }
 
 /// Events of a run; more mean that something never ends.
@@ -44,6 +67,7 @@ impl Executor {
         Executor {
             world,
             tasks: Vec::new(),
+            woken: Woken::default(),
             steps: 0,
         }
     }
@@ -53,20 +77,27 @@ impl Executor {
         let main = self.world.spawn("main", main);
         loop {
             let spawned = self.world.with(|inner| std::mem::take(&mut inner.spawned));
-            self.tasks.extend(spawned.into_iter().map(Some));
+            for task in spawned {
+                let waker = Arc::new(TaskWaker(TaskId(self.tasks.len()), self.woken.clone()));
+                self.tasks.push(Some((task, waker.into())));
+            }
             let Some(due) = self.world.with(Inner::next_due) else {
                 return;
             };
             if let Some(task) = self.world.with(|inner| inner.happen(due)) {
+                // An alarm has woken this very task.
+                self.woken.take();
                 self.poll(task);
+                self.world
+                    .with(|inner| self.woken.take().into_iter().for_each(|task| inner.wake(task)));
             }
             self.steps += 1;
             let steps = self.steps;
             let is_over = self.world.with(|inner| {
                 if steps > STEPS_MAX {
-                    inner.checker.endless();
+                    inner.ensemble.checker.endless();
                 }
-                inner.tasks[main.0].is_over || inner.checker.is_violated()
+                inner.tasks[main.0].is_over || inner.violation().is_some()
             });
             if is_over {
                 return;
@@ -75,11 +106,11 @@ impl Executor {
     }
 
     fn poll(&mut self, task: TaskId) {
-        let Some(Some(future)) = self.tasks.get_mut(task.0) else {
+        let Some(Some((future, waker))) = self.tasks.get_mut(task.0) else {
             return;
         };
         self.world.with(|inner| inner.current = task);
-        let mut context = Context::from_waker(Waker::noop());
+        let mut context = Context::from_waker(waker);
         if future.as_mut().poll(&mut context).is_ready() {
             self.tasks[task.0] = None;
             self.world.with(|inner| inner.tasks[task.0].is_over = true);
@@ -160,7 +191,7 @@ impl Sleep {
 impl Future for Sleep {
     type Output = ();
 
-    fn poll(mut self: Pin<&mut Self>, _context: &mut Context<'_>) -> Poll<()> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         let until = self.until;
         let (now, current) = self.world.with(|inner| (inner.now, inner.current));
         if now >= until {
@@ -169,7 +200,7 @@ impl Future for Sleep {
         if !self.is_queued {
             self.is_queued = true;
             self.world
-                .with(|inner| inner.after(until - now, Due::Wake(current)));
+                .with(|inner| inner.after(until - now, Due::Alarm(current, context.waker().clone())));
         }
         Poll::Pending
     }

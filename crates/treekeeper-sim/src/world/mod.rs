@@ -1,8 +1,9 @@
-//! The world of one run: virtual time, one server, connections that break, and the processes that act in it.
+//! The world of one run: virtual time, a server for each cluster, connections that break, and the processes that act in it.
 //!
 //! Everything happens on one thread, in the order of one queue, from one source of randomness: a seed is a
 //! run. The server's clock is virtual time; the clock of operations jumps.
 
+mod answering;
 mod executor;
 mod faults;
 mod network;
@@ -13,13 +14,15 @@ mod watch;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
+use std::task::Waker;
 
 use memkeeper::database::{Database, DatabaseOptions, Request};
 
+pub use answering::{Answering, Lost, Outcome};
 pub use executor::{Crashable, Executor, TaskId};
 pub use faults::pause;
 pub use faults::{Fault, Rates};
-pub use network::{Answering, ClientId, Lost, Outcome, Sent};
+pub use network::{ClientId, Sent};
 pub use restore::Past;
 pub use watch::{News, OneShot, Watch};
 
@@ -27,19 +30,22 @@ use crate::checker::{Checker, Operation};
 use crate::random::Random;
 use crate::time::{MILLISECOND, Micros};
 use crate::{Counts, Violation};
-use network::{Client, Ticket};
+use answering::Ticket;
+use network::Client;
 
 /// The server's clock when a run begins, in milliseconds since 1970.
 const EPOCH: i64 = 1_700_000_000_000;
 
-/// Everything of one run; clones are handles to the same world.
+/// Everything of one run; clones are handles to the same world. Each handle is about one cluster.
 #[derive(Clone)]
-pub struct World(Rc<RefCell<Inner>>);
+pub struct World(Rc<RefCell<Inner>>, usize);
 
 /// An event in the queue.
 #[derive(Debug)]
 enum Due {
     Wake(TaskId),
+    /// The same for one future of the task.
+    Alarm(TaskId, Waker),
     /// The first message of a client's queue arrives, if the connection is still the same.
     Deliver(ClientId, u64),
     /// A message that was on the wire when its connection broke still arrives.
@@ -51,7 +57,7 @@ enum Due {
     /// A client tries to connect again.
     Reconnect(ClientId),
     /// The server checks its sessions, and live clients ping.
-    Tick,
+    Tick(usize),
 }
 
 /// What a handle refers to.
@@ -60,7 +66,10 @@ pub struct Inner {
     now: Micros,
     sequence: u64,
     queue: BTreeMap<(Micros, u64), Due>,
-    database: Database,
+    /// The cluster that the present call or event is about, and its servers.
+    cluster: usize,
+    pub ensemble: Box<Ensemble>,
+    other_ensembles: BTreeMap<usize, Box<Ensemble>>,
     clients: Vec<Client>,
     tickets: BTreeMap<Ticket, network::Waiting>,
     tasks: Vec<executor::Life>,
@@ -70,19 +79,26 @@ pub struct Inner {
     pub rates: Rates,
     /// The bytes of the largest request that the server accepts.
     pub request_bytes_max: usize,
+    /// A bug's: whether a transaction that was not sent waits for the next connection, as other requests do.
+    pub keeps_transactions: bool,
     /// How far the clock of operations is off, in seconds.
     pub clock_offset: i64,
-    /// No client connects before this moment.
-    outage_until: Micros,
-    /// Every path that was written since somebody began to watch.
-    written: Option<Vec<String>>,
     watchers: Vec<watch::Watcher>,
     /// When a fault last hit, or will be over.
     pub troubled_until: Micros,
     pub counts: Counts,
+    trace: Trace,
+}
+
+/// The servers of one cluster.
+pub struct Ensemble {
+    database: Database,
+    /// No client connects before this moment.
+    outage_until: Micros,
+    /// Every path that was written since somebody began to watch.
+    written: Option<Vec<String>>,
     /// Checks every transaction.
     pub checker: Checker,
-    trace: Trace,
 }
 
 /// The last events, kept as text when requested.
@@ -111,44 +127,55 @@ pub enum Tracing {
 impl World {
     /// Returns a world with an empty server.
     pub fn new(random: Random, checker: Checker, tracing: Tracing) -> World {
-        let options = DatabaseOptions {
-            record: true,
-            session_timeout_min: 100,
-            ..DatabaseOptions::default()
-        };
-        let world = World(Rc::new(RefCell::new(Inner {
-            random,
-            now: 0,
-            sequence: 0,
-            queue: BTreeMap::new(),
-            database: Database::new(options),
-            clients: Vec::new(),
-            tickets: BTreeMap::new(),
-            tasks: Vec::new(),
-            current: TaskId(0),
-            spawned: Vec::new(),
-            rates: Rates::default(),
-            request_bytes_max: usize::MAX,
-            clock_offset: 0,
-            outage_until: 0,
-            written: None,
-            watchers: Vec::new(),
-            troubled_until: 0,
-            counts: Counts::default(),
-            checker,
-            trace: Trace {
-                is_kept: tracing != Tracing::Off,
-                is_printed: tracing == Tracing::Print,
-                ..Trace::default()
-            },
-        })));
-        world.with(|inner| inner.after(0, Due::Tick));
+        let world = World(
+            Rc::new(RefCell::new(Inner {
+                random,
+                now: 0,
+                sequence: 0,
+                queue: BTreeMap::new(),
+                cluster: 0,
+                ensemble: Ensemble::new(checker),
+                other_ensembles: BTreeMap::new(),
+                clients: Vec::new(),
+                tickets: BTreeMap::new(),
+                tasks: Vec::new(),
+                current: TaskId(0),
+                spawned: Vec::new(),
+                rates: Rates::default(),
+                request_bytes_max: usize::MAX,
+                keeps_transactions: false,
+                clock_offset: 0,
+                watchers: Vec::new(),
+                troubled_until: 0,
+                counts: Counts::default(),
+                trace: Trace {
+                    is_kept: tracing != Tracing::Off,
+                    is_printed: tracing == Tracing::Print,
+                    ..Trace::default()
+                },
+            })),
+            0,
+        );
+        world.with(|inner| inner.after(0, Due::Tick(0)));
         world
+    }
+
+    /// Adds a cluster with an empty server, and returns its handle.
+    pub fn add_cluster(&self, checker: Checker) -> World {
+        let cluster = self.with(|inner| {
+            let cluster = inner.other_ensembles.len() + 1;
+            inner.other_ensembles.insert(cluster, Ensemble::new(checker));
+            inner.after(0, Due::Tick(cluster));
+            cluster
+        });
+        World(Rc::clone(&self.0), cluster)
     }
 
     /// Gives access to everything; must not be held across a gap.
     pub fn with<T>(&self, look: impl FnOnce(&mut Inner) -> T) -> T {
-        look(&mut self.0.borrow_mut())
+        let mut inner = self.0.borrow_mut();
+        inner.select(self.1);
+        look(&mut inner)
     }
 
     /// Returns the time since the run began.
@@ -189,15 +216,15 @@ impl World {
     /// Gives `work` the checker, set to the current time.
     pub fn with_checker<T>(&self, work: impl FnOnce(&mut Checker) -> T) -> T {
         self.with(|inner| {
-            inner.checker.at(inner.now);
-            work(&mut inner.checker)
+            inner.ensemble.checker.at(inner.now);
+            work(&mut inner.ensemble.checker)
         })
     }
 
     /// Returns the violation that was found, with the last events.
     pub fn violation(&self) -> Option<Violation> {
         self.with(|inner| {
-            let mut violation = inner.checker.violation()?;
+            let mut violation = inner.violation()?;
             violation.trace = inner.trace.lines.iter().cloned().collect();
             Some(violation)
         })
@@ -227,7 +254,44 @@ impl World {
     }
 }
 
+impl Ensemble {
+    fn new(checker: Checker) -> Box<Ensemble> {
+        let options = DatabaseOptions {
+            record: true,
+            session_timeout_min: 100,
+            ..DatabaseOptions::default()
+        };
+        Box::new(Ensemble {
+            database: Database::new(options),
+            outage_until: 0,
+            written: None,
+            checker,
+        })
+    }
+}
+
 impl Inner {
+    /// Makes `ensemble` that of a cluster.
+    fn select(&mut self, cluster: usize) {
+        if let Some(ensemble) = self.other_ensembles.remove(&cluster) {
+            let other = std::mem::replace(&mut self.ensemble, ensemble);
+            self.other_ensembles
+                .insert(std::mem::replace(&mut self.cluster, cluster), other);
+        }
+    }
+
+    /// Returns the clients of the selected cluster whose sessions may be alive.
+    fn live_clients(&self) -> Vec<ClientId> {
+        let all = self.clients.iter().enumerate();
+        let live = all.filter(|(_, it)| it.cluster == self.cluster && it.state != network::State::Ended);
+        live.map(|(id, _)| ClientId(id)).collect()
+    }
+
+    fn violation(&self) -> Option<Violation> {
+        let mut all = self.other_ensembles.values().chain([&self.ensemble]);
+        all.find_map(|ensemble| ensemble.checker.violation())
+    }
+
     fn after(&mut self, span: Micros, due: Due) {
         self.sequence += 1;
         self.queue.insert((self.now + span, self.sequence), due);
@@ -242,7 +306,12 @@ impl Inner {
         if !self.trace.is_kept {
             return;
         }
-        let line = format!("{:>10.3} ms  {}", self.now as f64 / 1_000.0, line());
+        let line = format!(
+            "{:>10.3} ms  [{}] {}",
+            self.now as f64 / 1_000.0,
+            self.cluster,
+            line()
+        );
         if self.trace.is_printed {
             println!("{line}");
         }

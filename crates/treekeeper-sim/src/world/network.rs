@@ -4,12 +4,11 @@
 //! whose connection broke only that it broke. What the server does with a request is in `serve`.
 
 use std::collections::VecDeque;
-use std::future::Future;
-use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::Waker;
 
-use memkeeper::database::{Connect, Connected, ConnectionId, ErrorCode, Reply, Request, Response, SessionId};
+use memkeeper::database::{Connect, Connected, ConnectionId, Reply, Request, SessionId};
 
+use super::answering::{Answering, Lost, Outcome, Ticket};
 use super::{Due, Fault, Inner, TaskId, World};
 use crate::checker::{Operation, Who};
 use crate::time::{MILLISECOND, Micros};
@@ -17,21 +16,6 @@ use crate::time::{MILLISECOND, Micros};
 /// A client: one session and its connections over time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientId(pub(super) usize);
-
-/// A request that awaits its answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Ticket(u64);
-
-/// Why there is no answer; the request may still have been applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lost {
-    Connection,
-    Session,
-    Deadline,
-}
-
-/// The result of a request: only what the server said in a reply is certain.
-pub type Outcome = Result<Result<Response, ErrorCode>, Lost>;
 
 /// What the checker must know about a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +45,7 @@ pub(super) struct Message {
 /// One client.
 #[derive(Debug)]
 pub(super) struct Client {
+    pub cluster: usize,
     pub owner: TaskId,
     pub who: Who,
     pub session: SessionId,
@@ -85,6 +70,7 @@ pub(super) struct Client {
 #[derive(Debug)]
 pub(super) struct Waiting {
     pub task: TaskId,
+    pub waker: Waker,
     pub client: ClientId,
     pub reply: Option<Reply>,
     pub outcome: Option<Outcome>,
@@ -117,12 +103,7 @@ impl World {
         deadline: Micros,
     ) -> Answering {
         let ticket = self.with(|inner| inner.send(client, request, sent, fault));
-        Answering {
-            world: self.clone(),
-            ticket,
-            deadline,
-            is_queued: false,
-        }
+        Answering::new(self.clone(), ticket, deadline)
     }
 
     /// Sends a request without a fault and waits for the answer.
@@ -140,6 +121,11 @@ impl World {
         self.with(|inner| inner.clients[client.0].state == State::Connected)
     }
 
+    /// Returns the number of a client's present connection, or of its next one.
+    pub fn connection(&self, client: ClientId) -> u64 {
+        self.with(|inner| inner.clients[client.0].epoch)
+    }
+
     /// Returns the session's id.
     pub fn session_id(&self, client: ClientId) -> i64 {
         self.with(|inner| inner.clients[client.0].session.0)
@@ -151,6 +137,17 @@ impl World {
             let until = inner.now + span;
             let current = inner.current.0;
             inner.tasks[current].paused_until = until;
+        });
+    }
+
+    /// Pauses every process that is connected to this cluster, as a frozen machine does.
+    pub fn pause_clients(&self, span: Micros) {
+        self.with(|inner| {
+            let is_here = |it: &&Client| it.cluster == inner.cluster && it.state == State::Connected;
+            for client in inner.clients.iter().filter(is_here) {
+                let until = &mut inner.tasks[client.owner.0].paused_until;
+                *until = (inner.now + span).max(*until);
+            }
         });
     }
 
@@ -168,6 +165,7 @@ impl World {
             inner.trace(|| format!("{name} crashes"));
             for client in (0..inner.clients.len()).map(ClientId) {
                 if inner.clients[client.0].owner == task {
+                    inner.select(inner.clients[client.0].cluster);
                     inner.abandon(client);
                 }
             }
@@ -178,7 +176,7 @@ impl World {
 
 impl Inner {
     fn open(&mut self, who: Who, timeout: Micros, dead: Option<ClientId>) -> Option<ClientId> {
-        if self.now < self.outage_until {
+        if self.now < self.ensemble.outage_until {
             return None;
         }
         let mut connect = Connect {
@@ -192,7 +190,7 @@ impl Inner {
             (connect.session, connect.password) = (dead.session, dead.password.to_vec());
             // The server drops what is still on the old connection.
             dead.epoch += 1;
-            self.database.disconnect(dead.connection);
+            self.ensemble.database.disconnect(dead.connection);
         }
         let now = self.clock();
         let Connected::Open {
@@ -200,16 +198,20 @@ impl Inner {
             session,
             password,
             timeout,
-        } = self.database.connect(&connect, [127, 0, 0, 1].into(), now)
+        } = self
+            .ensemble
+            .database
+            .connect(&connect, [127, 0, 0, 1].into(), now)
         else {
             return None;
         };
         let owner = self.current;
         let name = self.tasks[owner.0].name.clone();
         self.trace(|| format!("{name} opens session {:x}", session.0));
-        self.checker.session(session.0, who);
+        self.ensemble.checker.session(session.0, who);
         self.judge_transactions();
         self.clients.push(Client {
+            cluster: self.cluster,
             owner,
             who,
             session,
@@ -244,6 +246,7 @@ impl Inner {
             ticket,
             Waiting {
                 task: self.current,
+                waker: Waker::noop().clone(),
                 client,
                 reply: None,
                 outcome,
@@ -284,8 +287,8 @@ impl Inner {
             return;
         };
         waiting.outcome = Some(outcome);
-        let task = waiting.task;
-        self.wake(task);
+        let alarm = Due::Alarm(waiting.task, waiting.waker.clone());
+        self.after(0, alarm);
     }
 
     /// Breaks a client's connection: some of what it sent is still on the wire, some is lost, some was never
@@ -320,7 +323,9 @@ impl Inner {
                 let copy = Box::new((message.request.clone(), message.sent));
                 self.after(arrives, Due::Stray(client, epoch, copy));
             }
-            if index < lost {
+            if index < lost
+                || (matches!(message.sent, Some(Sent::Transaction(..))) && !self.keeps_transactions)
+            {
                 self.resolve(message.ticket, Err(Lost::Connection));
             } else {
                 self.clients[client.0].outbox.push_back(Message {
@@ -330,6 +335,7 @@ impl Inner {
             }
         }
         self.after(again, Due::Reconnect(client));
+        self.fire_watches(None);
     }
 
     /// Breaks a client's connection for good, unless it has ended: its session ends by its timeout.
@@ -341,8 +347,8 @@ impl Inner {
         let at = &mut self.clients[client.0];
         at.state = State::Ended;
         let (session, timeout) = (at.session.0, at.timeout);
-        self.checker.at(self.now);
-        self.checker.abandoned(session, timeout);
+        self.ensemble.checker.at(self.now);
+        self.ensemble.checker.abandoned(session, timeout);
     }
 
     /// Draws how long a client takes to reconnect: sometimes longer than its session lives.
@@ -357,7 +363,10 @@ impl Inner {
     /// Connects to the same session again, or learns that it has ended.
     pub(super) fn reconnect(&mut self, client: ClientId) {
         let at = &self.clients[client.0];
-        let not_before = self.outage_until.max(self.tasks[at.owner.0].paused_until);
+        let not_before = self
+            .ensemble
+            .outage_until
+            .max(self.tasks[at.owner.0].paused_until);
         if at.state != State::Connecting {
             return;
         }
@@ -375,12 +384,16 @@ impl Inner {
             read_only: false,
         };
         let (old, session) = (at.connection, at.session.0);
-        self.database.disconnect(old);
+        self.ensemble.database.disconnect(old);
         let now = self.clock();
         if gives_up && self.random.below(2) == 0 {
             return self.end_client(client);
         }
-        match self.database.connect(&connect, [127, 0, 0, 1].into(), now) {
+        match self
+            .ensemble
+            .database
+            .connect(&connect, [127, 0, 0, 1].into(), now)
+        {
             Connected::Open { connection, .. } => {
                 self.trace(|| format!("session {session:x} is connected again"));
                 let at = &mut self.clients[client.0];
@@ -421,47 +434,11 @@ impl Inner {
     }
 
     pub(super) fn begin_outage(&mut self, span: Micros) {
-        self.outage_until = self.now + span;
-        self.troubled_until = self.troubled_until.max(self.outage_until);
+        self.ensemble.outage_until = self.now + span;
+        self.troubled_until = self.troubled_until.max(self.ensemble.outage_until);
         self.trace(|| format!("no server for {} ms", span / MILLISECOND));
-        for client in (0..self.clients.len()).map(ClientId) {
+        for client in self.live_clients() {
             self.break_connection(client);
         }
-    }
-}
-
-/// Waits for an answer.
-pub struct Answering {
-    world: World,
-    ticket: Ticket,
-    deadline: Micros,
-    is_queued: bool,
-}
-
-impl Future for Answering {
-    type Output = Outcome;
-
-    fn poll(mut self: Pin<&mut Self>, _context: &mut Context<'_>) -> Poll<Outcome> {
-        let (ticket, deadline) = (self.ticket, self.deadline);
-        let queues = !self.is_queued && deadline != Micros::MAX;
-        let polled = self.world.with(|inner| {
-            let waiting = inner.tickets.get_mut(&ticket)?;
-            waiting.task = inner.current;
-            if let Some(outcome) = waiting.outcome.take() {
-                inner.tickets.remove(&ticket);
-                return Some(outcome);
-            }
-            if inner.now >= deadline {
-                inner.tickets.remove(&ticket);
-                return Some(Err(Lost::Deadline));
-            }
-            if queues {
-                let (span, task) = (deadline - inner.now, inner.current);
-                inner.after(span, Due::Wake(task));
-            }
-            None
-        });
-        self.is_queued = true;
-        polled.map_or(Poll::Pending, Poll::Ready)
     }
 }

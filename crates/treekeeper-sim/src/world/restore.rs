@@ -19,8 +19,8 @@ impl World {
     pub fn back_up(&self) -> Past {
         self.trace(|| "a backup is taken".to_owned());
         self.with(|inner| Past {
-            servers: inner.database.backup(),
-            checker: inner.checker.past(),
+            servers: inner.ensemble.database.backup(),
+            checker: inner.ensemble.checker.past(),
         })
     }
 
@@ -37,14 +37,14 @@ impl Inner {
     fn restore(&mut self, past: &Past, restored: Restored) {
         self.trace(|| format!("the servers are restored from the backup: {restored:?}"));
         let now = self.clock();
-        self.database.restore(&past.servers, restored, now);
-        self.checker.at(self.now);
-        self.checker.restore(&past.checker);
-        for client in &mut self.clients {
+        self.ensemble.database.restore(&past.servers, restored, now);
+        self.ensemble.checker.at(self.now);
+        self.ensemble.checker.restore(&past.checker);
+        for client in self.clients.iter_mut().filter(|it| it.cluster == self.cluster) {
             // What was on the wire went to servers that are no more.
             client.epoch += 1;
-            if client.state == State::Ended && self.database.is_alive(client.session) {
-                self.checker.abandoned(client.session.0, client.timeout);
+            if client.state == State::Ended && self.ensemble.database.is_alive(client.session) {
+                self.ensemble.checker.abandoned(client.session.0, client.timeout);
             }
         }
     }

@@ -11,7 +11,21 @@ impl Inner {
     /// Applies an event; returns the task that continues after it.
     pub(super) fn happen(&mut self, due: Due) -> Option<TaskId> {
         match due {
+            Due::Deliver(client, _)
+            | Due::Stray(client, ..)
+            | Due::Break(client, _)
+            | Due::Reconnect(client) => {
+                self.select(self.clients[client.0].cluster);
+            }
+            Due::Tick(cluster) => self.select(cluster),
+            Due::Wake(_) | Due::Alarm(..) | Due::Answer(..) => {}
+        }
+        match due {
             Due::Wake(task) => return self.woken(task),
+            Due::Alarm(task, waker) => {
+                waker.wake();
+                return self.woken(task);
+            }
             Due::Deliver(client, epoch) => self.deliver(client, epoch),
             Due::Stray(client, epoch, message) => {
                 let at = &self.clients[client.0];
@@ -37,7 +51,7 @@ impl Inner {
             }
             Due::Break(..) => {}
             Due::Reconnect(client) => self.reconnect(client),
-            Due::Tick => self.tick(),
+            Due::Tick(_) => self.tick(),
         }
         None
     }
@@ -52,6 +66,7 @@ impl Inner {
             request,
             sent,
             fault,
+            ..
         }) = at.outbox.pop_front()
         else {
             return;
@@ -108,11 +123,11 @@ impl Inner {
         let (connection, session) = (self.clients[client.0].connection, self.clients[client.0].session);
         let copy = (sent.is_some() || self.trace.is_kept).then(|| request.clone());
         let now = self.clock();
-        let reply = self.database.call(connection, request, now);
+        let reply = self.ensemble.database.call(connection, request, now);
         let result = &reply.result;
-        self.database.take_notifications();
-        self.checker.at(self.now);
-        self.checker.heard(session.0);
+        self.ensemble.database.take_notifications();
+        self.ensemble.checker.at(self.now);
+        self.ensemble.checker.heard(session.0);
         if let (true, Some(request)) = (self.trace.is_kept, &copy) {
             let line = reported(request, result);
             let name = self.tasks[self.clients[client.0].owner.0].name.clone();
@@ -120,12 +135,15 @@ impl Inner {
         }
         self.judge_transactions();
         match (sent, &copy) {
-            (Some(Sent::Reading(operation)), _) if result.is_ok() => self.checker.read_cluster(operation),
+            (Some(Sent::Reading(operation)), _) if result.is_ok() => {
+                self.ensemble.checker.read_cluster(operation)
+            }
             (Some(Sent::Transaction(operation, commitment, transaction)), Some(request)) => {
                 let applied = is_applied(result);
                 let bytes = request_bytes(request);
-                self.checker.judge_size(operation, request, bytes);
-                self.checker
+                self.ensemble.checker.judge_size(operation, request, bytes);
+                self.ensemble
+                    .checker
                     .decided(operation, (commitment, transaction), request, applied);
             }
             _ => {}
@@ -135,11 +153,11 @@ impl Inner {
 
     /// Shows the checker what was applied.
     pub(super) fn judge_transactions(&mut self) {
-        self.checker.at(self.now);
-        for transaction in self.database.take_transactions() {
+        self.ensemble.checker.at(self.now);
+        for transaction in self.ensemble.database.take_transactions() {
             self.trace(|| format!("  zxid {:x}: {}", transaction.zxid, changes(&transaction)));
-            self.checker.transaction(&transaction);
-            if let Some(written) = &mut self.written {
+            self.ensemble.checker.transaction(&transaction);
+            if let Some(written) = &mut self.ensemble.written {
                 let paths = transaction
                     .changes
                     .iter()
@@ -156,7 +174,7 @@ impl Inner {
     pub(super) fn expire_session(&mut self, session: memkeeper::database::SessionId) {
         let now = self.clock();
         self.trace(|| format!("session {:x} is ended by the server", session.0));
-        self.database.expire(session, now);
+        self.ensemble.database.expire(session, now);
         self.judge_transactions();
     }
 
@@ -165,6 +183,7 @@ impl Inner {
         let sessions: Vec<_> = self
             .clients
             .iter()
+            .filter(|client| client.cluster == self.cluster)
             .filter(|client| client.who == Who::Treekeeper(operation) && client.state != State::Ended)
             .map(|client| client.session)
             .collect();
@@ -175,27 +194,27 @@ impl Inner {
 
     fn tick(&mut self) {
         let now = self.clock();
-        for client in (0..self.clients.len()).map(ClientId) {
+        for client in self.live_clients() {
             let at = &self.clients[client.0];
             let is_awake = self.tasks[at.owner.0].paused_until <= self.now;
             if at.state == State::Connected && is_awake {
-                let pong = self.database.call(at.connection, Request::Ping, now);
+                let pong = self.ensemble.database.call(at.connection, Request::Ping, now);
                 let at = &mut self.clients[client.0];
                 at.last_zxid = at.last_zxid.max(pong.zxid);
             }
         }
-        let ended = self.database.tick(now);
+        let ended = self.ensemble.database.tick(now);
         self.judge_transactions();
-        self.checker.judge_abandoned();
-        for client in (0..self.clients.len()).map(ClientId) {
+        self.ensemble.checker.judge_abandoned();
+        for client in self.live_clients() {
             let at = &self.clients[client.0];
             if at.state == State::Connected
-                && (ended.contains(&at.session) || !self.database.is_alive(at.session))
+                && (ended.contains(&at.session) || !self.ensemble.database.is_alive(at.session))
             {
                 self.break_connection(client);
             }
         }
-        self.after(TICK, Due::Tick);
+        self.after(TICK, Due::Tick(self.cluster));
     }
 }
 

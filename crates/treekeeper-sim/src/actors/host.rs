@@ -110,7 +110,7 @@ impl Host<'_> {
                 seen = world.now();
             } else if world.now() > world.with(|inner| inner.troubled_until).max(seen) + patience {
                 let what = format!("{} deploys, and is not back in /hosts", self.rules.place);
-                world.with_checker(|checker| checker.blame_agent("A4", what));
+                world.with_checker(|checker| checker.blame("A4", what));
             }
         }
     }

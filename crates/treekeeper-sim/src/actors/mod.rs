@@ -4,12 +4,13 @@
 
 mod agent;
 mod author;
-mod daemon;
+mod context;
 mod editor;
 mod fighter;
 mod host;
 mod legacy;
 mod operator;
+mod replica;
 mod restorer;
 mod saved;
 mod treekeeper;
@@ -25,12 +26,12 @@ use treekeeper_core::model::protect::Glob;
 
 pub use agent::agent;
 pub use author::author;
-pub use daemon::{Daemons, daemon};
 pub use editor::{chronicler, editor, unprotect};
 pub use fighter::fighter;
 pub use host::host;
 pub use legacy::{kazoo, zktools};
-pub use operator::{operator, resume, unpin};
+pub use operator::{act, operator, resume, unpin};
+pub use replica::{ClusterSettings, Daemons, Fleet, Service, replica};
 pub use restorer::{restore_a_held_lock, restorer};
 pub use treekeeper::{Ask, clean, treekeeper};
 
@@ -50,11 +51,24 @@ pub struct Scene {
     pub are_hosts_over: Cell<bool>,
     /// Set when treekeepers protect nothing any more, and every commit moves the version.
     pub is_unprotected: Cell<bool>,
-    pub daemons: Daemons,
+    pub daemons: Rc<Daemons>,
     pub setting: Setting,
 }
 
 impl Scene {
+    /// Returns the scene of a cluster at the start of a run.
+    pub fn new(world: World, repository: Repository, daemons: Rc<Daemons>, setting: Setting) -> Rc<Scene> {
+        Rc::new(Scene {
+            world,
+            repository,
+            is_calm: Cell::new(false),
+            are_hosts_over: Cell::new(false),
+            is_unprotected: Cell::new(false),
+            daemons,
+            setting,
+        })
+    }
+
     /// Returns which commits move the version.
     pub fn bump(&self) -> Bump {
         match self.is_unprotected.get() {
@@ -66,7 +80,7 @@ impl Scene {
     /// Tells daemons that the branch has moved, most of the time.
     pub fn hook(&self) {
         if self.daemons.are_there && self.world.below(4) > 0 {
-            self.daemons.hooks.set(self.daemons.hooks.get() + 1);
+            self.daemons.hooks.set(());
             self.world.count("daemon: hooks");
             self.world.with_checker(|checker| checker.hooked());
         }
@@ -104,6 +118,8 @@ pub struct Setting {
     pub downtime_max: Micros,
     /// What belongs to applications, and how much room backups have.
     pub data: DataRules,
+    /// Whether the application must reload after every write below `/app`.
+    pub reloads: bool,
     /// The deliberate bug.
     pub bug: Option<Bug>,
 }

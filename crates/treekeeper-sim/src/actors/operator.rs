@@ -65,7 +65,7 @@ pub async fn unpin(scene: &Rc<Scene>) {
 }
 
 /// Carries out an intervention, on a session of its own; `None` if no server could be reached.
-pub(super) async fn act(scene: &Rc<Scene>, who: Who, wanted: Command, is_faulty: bool) -> Option<Ending> {
+pub async fn act(scene: &Rc<Scene>, who: Who, wanted: Command, is_faulty: bool) -> Option<Ending> {
     let ending = intervene(&access(scene, who, is_faulty), wanted).await?;
     scene.world.count(match &ending {
         Ending::Stopped { already: false, .. } => "operator: stop",

@@ -3,8 +3,11 @@
 use std::rc::Rc;
 
 use memkeeper::database::Restored;
+use treekeeper_core::intervention::Command;
 
 use super::Scene;
+use super::operator::act;
+use crate::checker::Who;
 use crate::time::{MILLISECOND, SECOND};
 
 /// How often the lock is checked before the daemon is assumed not to sync.
@@ -18,6 +21,9 @@ pub async fn restorer(scene: Rc<Scene>) {
     let mut past = world.back_up();
     loop {
         world.sleep(world.between(100 * MILLISECOND, 4 * SECOND)).await;
+        if world.below(3) == 0 && !scene.is_calm.get() {
+            restore_between_batches(&scene).await;
+        }
         if world.below(4) > 0 {
             past = world.back_up();
         }
@@ -38,6 +44,30 @@ pub async fn restorer(scene: Rc<Scene>) {
         world
             .restore(&past, restored, world.between(20 * MILLISECOND, 3 * SECOND))
             .await;
+    }
+}
+
+/// Undoes the marker of a running sync, and raises ALL STOP, which brings back the data versions that its batches expect.
+async fn restore_between_batches(scene: &Rc<Scene>) {
+    let world = &scene.world;
+    let (mut past, until) = (None, world.now() + 4 * SECOND);
+    while world.now() < until && !scene.is_calm.get() {
+        let seen = world.with_checker(|checker| (checker.is_locked(), checker.is_held()));
+        match (seen, &past) {
+            ((true, false), _) => past = Some(world.back_up()),
+            ((true, true), Some(past)) => {
+                world.count("restored: between two batches");
+                world.count("faults");
+                // The sync has the answer to its marker, and wakes up after the stop.
+                world.pause_clients(300 * MILLISECOND);
+                world.sleep(10 * MILLISECOND).await;
+                world.restore(past, Restored::Ensemble, MILLISECOND).await;
+                act(scene, Who::Operator, Command::Stop { reason: None }, false).await;
+                return;
+            }
+            _ => past = None,
+        }
+        world.sleep(if past.is_some() { MILLISECOND } else { 5 * MILLISECOND }).await;
     }
 }
 

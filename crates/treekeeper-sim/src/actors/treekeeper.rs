@@ -4,22 +4,20 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
-use treekeeper_core::gate::{Blocker, HostRules, Policy};
+use treekeeper_core::gate::{Admission, Blocker, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::layer::{LayerLimits, merge_at};
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{Bump, Grants, Intent, Overlay, RootScope, Text, Value, ZnodePath};
 use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
-use treekeeper_core::operation::BackupRules;
-use treekeeper_core::operation::{Context, Edit, EditOptions, Mode, Operation, SyncOptions, Wanted};
-use treekeeper_core::plan::{BatchLimits, DeleteBudget, Mark, Trim};
+use treekeeper_core::operation::{Edit, EditOptions, Mode, Operation, SyncOptions, Wanted};
+use treekeeper_core::plan::{Mark, Trim};
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::treefile::{ParseLimits, SourceFile, parse};
 
 use super::Scene;
+use super::context::context;
 use super::saved::{Saved, save};
 use crate::checker::{self, DaemonId, Permit};
 use crate::driver::{Drive, Driven, run};
@@ -52,8 +50,16 @@ pub struct Ask {
     pub daemon: Option<DaemonId>,
     /// What a daemon compares the tree with, or reverts it to.
     pub again: Option<Again>,
-    /// A bug's: the commit to deploy, whatever the branch says by now.
-    pub retried: Option<String>,
+    /// The commit to deploy, whatever the branch says by now.
+    pub named: Option<String>,
+    /// Whether it is to deploy the newest commit.
+    pub follows: bool,
+    /// The gates of verdicts and stages.
+    pub admission: Admission,
+    /// Subtrees whose drift stays.
+    pub held: Vec<ZnodePath>,
+    /// The id of the queued action that it carries out.
+    pub action: Option<String>,
 }
 
 /// The deployed commit, to look at it again.
@@ -74,7 +80,7 @@ impl Ask {
         let known = saved.or(again).map(ToString::to_string);
         known
             .or_else(|| self.rollback.clone())
-            .or_else(|| self.retried.clone())
+            .or_else(|| self.named.clone())
     }
 }
 
@@ -216,21 +222,23 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         scene.world.count("rollbacks");
     }
     let options = options(scene, lock, ask, mode);
+    let is_undoing = ask.admission.undoes.is_some();
     let permit = Permit {
         is_edit: false,
-        force: ask.grants.force,
+        force: ask.grants.force || is_undoing,
         any_history: ask.grants.rewind || ask.rollback.is_some(),
         adopt: ask.grants.adopt,
-        is_rollback: ask.rollback.is_some(),
+        is_rollback: ask.rollback.is_some() && !is_undoing,
         bumps_by_tree: scene.bump() == Bump::Tree,
-        prune_roots: ask.grants.prune_roots,
+        prune_roots: ask.grants.prune_roots || is_undoing,
         deletes_max: scene.setting.deletes_max,
         allow_delete: ask.grants.allow_delete.unwrap_or(0),
         locks: locks(lock),
         is_dry: mode != Mode::Apply,
         only: None,
         keeps: ask.on_drift == OnDrift::Keep,
-        follows: ask.daemon.is_some() && ask.again.is_none(),
+        follows: ask.follows,
+        held: ask.held.iter().map(ToString::to_string).collect(),
         heals: ask.daemon.filter(|_| ask.again.is_some()),
     };
     let permit = match &ask.saved {
@@ -243,7 +251,10 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
         },
     };
     let number = scene.world.with_checker(|checker| checker.begin(permit));
-    let context = context(scene);
+    let mut context = context(scene);
+    if let Some(action) = &ask.action {
+        context.sync_id = format!("{action}-{}", context.sync_id);
+    }
     let operation = match &ask.saved {
         Some(saved) => Operation::apply(Arc::clone(&saved.plan), options, context),
         None if ask.asks_server => Operation::sync(options, context).with_server_check(),
@@ -267,12 +278,15 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
             },
             lock,
         },
-        wanted: match (&ask.rollback, &ask.again, &ask.retried) {
+        wanted: match (&ask.rollback, &ask.again, &ask.named) {
             (None, None, None) => Wanted::Newest,
             _ => Wanted::Named,
         },
         within: ask.again.as_ref().and_then(|again| again.within.clone()),
         reverts: ask.again.as_ref().and_then(|again| again.reverts.clone()),
+        is_comparison: ask.again.is_some() && mode == Mode::Plan,
+        admission: ask.admission.clone(),
+        held: ask.held.clone(),
         bump: scene.bump(),
         path: match ask
             .again
@@ -352,53 +366,6 @@ fn locks(style: LockStyle) -> usize {
     match style {
         LockStyle::Zktools | LockStyle::Kazoo => 1,
         LockStyle::Both => 2,
-    }
-}
-
-fn context(scene: &Rc<Scene>) -> Context {
-    let setting = &scene.setting;
-    // The deliberate bug: half of what is sent is counted.
-    let off = if setting.bug == Some(Bug::SizesHalved) {
-        2
-    } else {
-        1
-    };
-    let transaction_bytes_max = setting.transaction_bytes_max * off;
-    Context {
-        sync_id: scene.world.draw(|random| random.hexadecimal(32)),
-        actor: "somebody@somewhere".to_owned(),
-        lock_wait: Duration::ZERO,
-        delete_budget: DeleteBudget {
-            znodes_max: match setting.bug {
-                Some(Bug::BudgetForgotten) => usize::MAX,
-                _ => setting.deletes_max,
-            },
-            percent_max: 30,
-        },
-        protect: match scene.is_unprotected.get() {
-            true => Vec::new(),
-            false => setting.protect.clone(),
-        },
-        secrets: SecretNames::default(),
-        backup: BackupRules {
-            bytes_max: if setting.data.is_store_small { 600 } else { 1 << 24 },
-            ..BackupRules::default()
-        },
-        before_sync: Vec::new(),
-        follow_ups: Default::default(),
-        acl: Default::default(),
-        hosts: match scene.are_hosts_over.get() {
-            true => HostRules::default(),
-            false => setting.hosts.clone(),
-        },
-        batch_limits: BatchLimits {
-            transaction_bytes_max,
-            transaction_operations_max: setting.operations_max,
-            batch_bytes_max: transaction_bytes_max,
-            batch_operations_max: setting.operations_max,
-            request_bytes_max: setting.request_bytes_max * off,
-            ..BatchLimits::default()
-        },
     }
 }
 

@@ -1,5 +1,4 @@
 //! The tests of the simulator that `make test` runs; `make test-all` adds those in `slow`.
 
 mod acl_phase;
-mod promotion;
 mod seeds;

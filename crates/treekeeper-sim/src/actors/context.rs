@@ -1,0 +1,91 @@
+//! The machine configuration of every simulated treekeeper.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use treekeeper_core::gate::HostRules;
+use treekeeper_core::model::acl::Identity;
+use treekeeper_core::model::acl_rules::{AclMode, AclPolicy};
+use treekeeper_core::model::protect::Glob;
+use treekeeper_core::model::secret::SecretNames;
+use treekeeper_core::operation::{BackupRules, Context, FollowUpRules, Hook};
+use treekeeper_core::plan::{BatchLimits, DeleteBudget};
+
+use super::Scene;
+use crate::commit::READERS;
+use crate::sabotage::Bug;
+
+/// Returns the identity and limits of one operation.
+pub(super) fn context(scene: &Rc<Scene>) -> Context {
+    let setting = &scene.setting;
+    // The deliberate bug: half of what is sent is counted.
+    let off = if setting.bug == Some(Bug::SizesHalved) {
+        2
+    } else {
+        1
+    };
+    let transaction_bytes_max = setting.transaction_bytes_max * off;
+    Context {
+        sync_id: scene.world.draw(|random| random.hexadecimal(32)),
+        actor: "somebody@somewhere".to_owned(),
+        lock_wait: Duration::ZERO,
+        delete_budget: DeleteBudget {
+            znodes_max: match setting.bug {
+                Some(Bug::BudgetForgotten) => usize::MAX,
+                _ => setting.deletes_max,
+            },
+            percent_max: 30,
+        },
+        protect: match scene.is_unprotected.get() {
+            true => Vec::new(),
+            false => setting.protect.clone(),
+        },
+        secrets: SecretNames::default(),
+        backup: BackupRules {
+            bytes_max: if setting.data.is_store_small { 600 } else { 1 << 24 },
+            ..BackupRules::default()
+        },
+        before_sync: Vec::new(),
+        follow_ups: FollowUpRules {
+            reloads_solr: false,
+            hooks: Vec::from_iter(setting.reloads.then(reload)),
+        },
+        acl: Arc::new(setting.data.has_acl_rules.then(acl_policy).unwrap_or_default()),
+        hosts: match scene.are_hosts_over.get() {
+            true => HostRules::default(),
+            false => setting.hosts.clone(),
+        },
+        batch_limits: BatchLimits {
+            transaction_bytes_max,
+            transaction_operations_max: setting.operations_max,
+            batch_bytes_max: transaction_bytes_max,
+            batch_operations_max: setting.operations_max,
+            request_bytes_max: setting.request_bytes_max * off,
+            ..BatchLimits::default()
+        },
+    }
+}
+
+fn reload() -> Hook {
+    Hook {
+        paths: Glob::parse("/app/**").into_iter().collect(),
+        run: vec!["reload".to_owned()],
+        timeout: Duration::MAX,
+    }
+}
+
+fn acl_policy() -> AclPolicy {
+    let named = READERS
+        .into_iter()
+        .map(|it| (it, it))
+        .chain([("self", "127.0.0.1")]);
+    AclPolicy {
+        mode: AclMode::Enforce,
+        scope: Glob::parse("/app/**").into_iter().collect(),
+        principals: named
+            .map(|(name, address)| (name.to_owned(), vec![Identity::new("ip", address)]))
+            .collect(),
+        default: None,
+    }
+}

@@ -1,0 +1,409 @@
+//! The core's [`controller::Service`] on the simulated servers, repository and application.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{Stream, stream};
+use treekeeper_core::action::{Action, ActionRequest};
+use treekeeper_core::controller::{
+    self, Membership, Round, Run, Runtime, ServiceRules, SyncRequest, Task, Written, deploy,
+};
+use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::model::cluster::{ClusterReading, Meaning};
+use treekeeper_core::model::follow_up::{Owed, StepResult};
+use treekeeper_core::model::{DesiredTree, Grants, Intent, OnDrift, Revision};
+use treekeeper_core::operation::{Event, Failure, Mode, Outcome, Receipt};
+use treekeeper_core::plan::TreeDigest;
+use treekeeper_core::promotion::{Facts, Member, short_digest};
+use treekeeper_core::report;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::problem::Problem;
+
+use super::super::operator::act;
+use super::super::treekeeper::{Again, Ask, access, drive, sync};
+use super::{ClusterSettings, Fleet, Scene};
+use crate::checker::{self, DaemonId, Who};
+use crate::driver::{Link, run_on};
+use crate::git;
+use crate::planted::{Harm, Planted};
+use crate::process::{Clock, Session, Token};
+use crate::repository::Mirror;
+use crate::sabotage::{Bug, Tampering};
+use crate::time::MILLISECOND;
+use crate::world::World;
+
+/// The service of one cluster in one process.
+#[derive(Clone)]
+pub struct Service {
+    fleet: Rc<Fleet>,
+    cluster: usize,
+    clock: Clock,
+    rules: ServiceRules,
+    daemon: Option<DaemonId>,
+    membership: Option<Membership>,
+    /// The id of the queued action that it carries out.
+    action: Option<String>,
+    mirror: Rc<RefCell<Mirror>>,
+    /// A bug's: the commit that could not be deployed.
+    failed: Rc<Cell<Option<String>>>,
+}
+
+/// Tells the checker of an operation that is dropped before its end.
+struct Running<'a>(&'a World, checker::Operation);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.with_checker(|checker| checker.crashed(self.1));
+    }
+}
+
+impl Service {
+    /// Returns the service of a command whose configuration has only the connection and the repository.
+    pub fn of_command(fleet: &Rc<Fleet>, cluster: usize) -> Service {
+        let ClusterSettings { scene, rules, .. } = &fleet.clusters[cluster];
+        Service {
+            fleet: Rc::clone(fleet),
+            cluster,
+            clock: Clock::of(&scene.world),
+            rules: ServiceRules {
+                lock: rules.lock,
+                ..ServiceRules::default()
+            },
+            daemon: None,
+            membership: None,
+            action: None,
+            mirror: Rc::default(),
+            failed: Rc::default(),
+        }
+    }
+
+    pub(super) fn of_daemon(
+        fleet: &Rc<Fleet>,
+        cluster: usize,
+        (daemon, clock): (DaemonId, Clock),
+        membership: Option<Membership>,
+    ) -> Service {
+        Service {
+            clock,
+            rules: fleet.clusters[cluster].rules.clone(),
+            daemon: Some(daemon),
+            membership,
+            ..Service::of_command(fleet, cluster)
+        }
+    }
+
+    fn scene(&self) -> &Rc<Scene> {
+        &self.fleet.clusters[self.cluster].scene
+    }
+
+    fn has_bug(&self, bug: Bug) -> bool {
+        self.scene().setting.bug == Some(bug)
+    }
+
+    async fn open(&self, scene: &Rc<Scene>) -> Result<Link, Problem> {
+        let mut access = access(scene, Who::OtherClient, !scene.is_calm.get());
+        if self.daemon.is_some() && self.has_bug(Bug::StagesBypassed) {
+            access.tampering = Tampering::default();
+        }
+        Ok(Link::open(&access).await?)
+    }
+
+    fn ask(&self, task: Task<'_>) -> Ask {
+        let again = |deployed: &_, within, reverts| {
+            Some(Again {
+                deployed: Clone::clone(deployed),
+                within,
+                reverts,
+            })
+        };
+        let ask = match task {
+            Task::Compare(deployed, within) => Ask {
+                mode: Some(Mode::Plan),
+                again: again(deployed, within, None),
+                ..Ask::default()
+            },
+            Task::Heal(deployed, reverts) => Ask {
+                repair: true,
+                again: again(deployed, None, Some(reverts)),
+                ..Ask::default()
+            },
+            Task::Sync(request, mode) => Ask {
+                mode: Some(mode),
+                rollback: request
+                    .revision
+                    .clone()
+                    .filter(|_| request.intent == Intent::Rollback),
+                named: request.revision.clone().or(self.failed.take()),
+                follows: request.revision.is_none(),
+                grants: request.grants,
+                on_drift: self.fleet.clusters[self.cluster].on_drift,
+                admission: request.admission.clone(),
+                held: request.held.clone(),
+                lock_wait: Clock::in_world(request.lock_wait_min),
+                ..Ask::default()
+            },
+        };
+        Ask {
+            daemon: self.daemon,
+            action: self.action.clone(),
+            is_faulty: !self.scene().is_calm.get(),
+            ..ask
+        }
+    }
+
+    fn tree(&self, commit: &Revision) -> Option<DesiredTree> {
+        git::tree(&self.scene().repository, commit)
+    }
+
+    fn digest(&self, commit: &Revision) -> Option<String> {
+        let nodes = &self.scene().repository.get(commit.as_str())?.desired.nodes;
+        let is_bad = nodes.values().any(|it| Planted::among(it).is_some());
+        if self.has_bug(if is_bad {
+            Bug::FailedTreeRetried
+        } else {
+            Bug::RevertUnnoticed
+        }) {
+            return Some(commit.to_string());
+        }
+        Some(short_digest(TreeDigest::of(&self.tree(commit)?).force()))
+    }
+
+    /// Asks the application, which takes time, and returns the first of its bad values that does one of these harms.
+    async fn probe(&self, harms: &[Harm]) -> Option<String> {
+        let world = &self.scene().world;
+        world.sleep(world.between(MILLISECOND, 20 * MILLISECOND)).await;
+        let found = world.with_checker(|checker| checker.harmful());
+        found
+            .into_iter()
+            .find(|(_, harm)| harms.contains(harm))
+            .map(|(path, _)| format!("{path} is bad"))
+    }
+}
+
+impl controller::Service for Service {
+    type Runtime = Clock;
+    type Link = Link;
+    type Updates = ();
+
+    fn runtime(&self) -> &Clock {
+        &self.clock
+    }
+
+    fn rules(&self) -> ServiceRules {
+        self.rules.clone()
+    }
+
+    fn check_settings(&self) -> Result<(), Problem> {
+        Ok(())
+    }
+
+    fn meaning(&self) -> Option<Meaning> {
+        None
+    }
+
+    fn on_drift(&self, _: OnDrift) -> OnDrift {
+        self.fleet.clusters[self.cluster].on_drift
+    }
+
+    fn remembering(self) -> Service {
+        self
+    }
+
+    fn acting(&self, request: &ActionRequest, id: Option<&str>) -> Service {
+        if matches!(request.action, Action::Heal(_)) {
+            self.scene()
+                .world
+                .with_checker(|checker| checker.heal_requested());
+        }
+        let mut service = self.clone();
+        (service.action, service.rules.is_automatic) = (id.map(str::to_owned), false);
+        service
+    }
+
+    fn has_same_connection(&self, _: &Service) -> bool {
+        true
+    }
+
+    async fn connect(&self) -> Result<Link, Problem> {
+        self.open(self.scene()).await
+    }
+
+    async fn connect_to(&self, cluster: &str) -> Result<Link, Problem> {
+        let mut all = self.fleet.clusters.iter();
+        let found = all.find(|it| it.rules.section.as_deref() == Some(cluster));
+        let scene = &found.ok_or_else(|| Problem::error("no such cluster"))?.scene;
+        scene.world.count("promotion: turns stored");
+        let opened = self.clock.within(Duration::from_secs(3), self.open(scene)).await;
+        opened.ok_or_else(|| Problem::error("no answer"))?
+    }
+
+    fn updates() -> ((), impl Stream<Item = Event> + Unpin) {
+        ((), stream::pending())
+    }
+
+    async fn show_wait(&self, (): &(), _: &'static str, span: Duration) {
+        self.clock.sleep(span).await;
+    }
+
+    async fn drive(&self, task: Task<'_>, run: &mut Run<'_, Service>) -> Receipt {
+        let (scene, ask, mut mirror) = (self.scene(), self.ask(task), self.mirror.borrow().clone());
+        let (operation, number) = sync(scene, self.rules.lock, &ask);
+        let _running = Running(&scene.world, number);
+        let drive = drive(scene, self.rules.lock, &ask, number, &mut mirror);
+        let driven = run
+            .link
+            .lend(async |session| Box::pin(run_on(Some(session), operation, number, drive)).await);
+        let mut receipt = driven.await.receipt;
+        self.mirror.replace(mirror);
+        if ask.follows && !receipt.outcome.is_success() && self.has_bug(Bug::OvertakenRetried) {
+            self.failed
+                .set(receipt.revision.as_ref().map(ToString::to_string));
+        }
+        if ask.repair && self.has_bug(Bug::HealsForEver) {
+            receipt.transactions = 0;
+        }
+        receipt
+    }
+
+    fn remember(&self, _: &mut Receipt) {}
+
+    async fn run_action(
+        &self,
+        request: &ActionRequest,
+        id: &str,
+        run: &mut Run<'_, Service>,
+    ) -> Result<(Conclusion, Option<Receipt>), Problem> {
+        let Action::Sync(body) = &request.action else {
+            unreachable!("the operator queues only syncs and heals");
+        };
+        let asked = SyncRequest {
+            grants: Grants {
+                force: body.overrides.force,
+                ..Grants::default()
+            },
+            revision: body.revision.clone(),
+            ..SyncRequest::default()
+        };
+        let receipt = deploy::sync(&self.acting(request, Some(id)), asked, Mode::Apply, run).await?;
+        Ok((
+            Conclusion::of_receipt(&receipt, report::Command::Sync, "Synced"),
+            Some(receipt),
+        ))
+    }
+
+    async fn stop(&self, _: &mut Link, reason: String, _: &Token) -> Ending {
+        self.scene().world.count("promotion: automatic stops");
+        let stop = Command::Stop { reason: Some(reason) };
+        let ending = act(self.scene(), Who::Operator, stop, !self.scene().is_calm.get()).await;
+        ending.unwrap_or_else(|| Ending::Failed(Failure::new("cannot reach ZooKeeper")))
+    }
+
+    async fn resolve(&self, revision: Option<&str>, _: &Token) -> Result<Revision, Problem> {
+        let scene = self.scene();
+        git::reach(&scene.world, !scene.is_calm.get()).await?;
+        Ok(git::revision(
+            revision.unwrap_or(&scene.repository.tip().revision),
+        ))
+    }
+
+    async fn behind(&self, _: &ClusterReading) -> Option<usize> {
+        None
+    }
+
+    fn has_git_failed(receipt: &Receipt) -> bool {
+        matches!(&receipt.outcome, Outcome::Failed(failure) if failure.message == git::UNREACHABLE)
+    }
+
+    async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
+        let scene = self.scene();
+        if git::reach(&scene.world, !scene.is_calm.get()).await.is_err() {
+            return BTreeMap::new();
+        }
+        commits
+            .into_iter()
+            .map(|commit| (commit.clone(), self.digest(&commit)))
+            .collect()
+    }
+
+    async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
+        let before = if self.has_bug(Bug::HandEditPasses) {
+            Some(commit)
+        } else {
+            before
+        };
+        let after = self
+            .tree(commit)
+            .ok_or_else(|| Problem::error("its files have errors"))?;
+        Ok(Arc::new(Written::between(
+            commit.clone(),
+            before.and_then(|it| self.tree(it)),
+            &after,
+        )))
+    }
+
+    async fn facts(&self, tip: Option<&Revision>, cancel: &Token) -> Result<Facts, Problem> {
+        let membership = self
+            .membership
+            .as_ref()
+            .ok_or_else(|| Problem::error("it is in no stage"))?;
+        let mut facts = membership.facts(&self.clock, tip, cancel).await?;
+        if tip.is_some() && self.has_bug(Bug::TurnNotClaimed) {
+            Arc::make_mut(&mut facts.stages)
+                .iter_mut()
+                .for_each(|stage| stage.max_parallel = None);
+        }
+        Ok(facts)
+    }
+
+    async fn members(&self, _: &Token) -> Vec<Member> {
+        self.membership
+            .iter()
+            .flat_map(|it| it.promoter.facts().members)
+            .collect()
+    }
+
+    async fn check_health(&self, _: &Revision) -> Result<(), String> {
+        let world = &self.scene().world;
+        world.count("promotion: health checks");
+        // A result that was not recorded is repeated, or luck could hide every failure.
+        let is_flapping = world
+            .with_checker(|checker| checker.checks_recorded())
+            .is_multiple_of(4);
+        let harms = [Harm::Unhealthy, Harm::Flapping];
+        self.probe(&harms[..=usize::from(is_flapping)])
+            .await
+            .map_or(Ok(()), Err)
+    }
+
+    async fn run_steps(
+        &self,
+        _: (&Session, &()),
+        (owed, _): (&Owed, &ClusterReading),
+        _: &mut Receipt,
+    ) -> Round {
+        let scene = self.scene();
+        scene.world.count("promotion: reloads");
+        let result = match self.probe(&[Harm::Refused]).await {
+            _ if !scene.is_calm.get() && scene.world.below(8) == 0 => {
+                StepResult::NoVerdict("no answer".to_owned())
+            }
+            Some(why) => StepResult::Refused(why),
+            None => StepResult::Done,
+        };
+        Round {
+            results: owed
+                .steps
+                .iter()
+                .map(|step| (step.clone(), result.clone()))
+                .collect(),
+            is_fix: false,
+        }
+    }
+
+    async fn run_optional(&self, _: &mut Receipt) -> Vec<(String, Option<String>)> {
+        Vec::new()
+    }
+}

@@ -74,7 +74,12 @@ pub fn quiet(random: &mut Random, parent: &Commit) -> Commit {
 
 /// Returns a commit with the files of `parent` and one more that no parser accepts.
 pub fn broken(random: &mut Random, parent: &Commit) -> Commit {
-    let mut commit = next(random, parent);
+    let commit = next(random, parent);
+    with_error(random, commit)
+}
+
+/// Adds a file that no parser accepts.
+pub fn with_error(random: &mut Random, mut commit: Commit) -> Commit {
     let text = match random.below(6) {
         0 => format!("/zz\n  password = '{CANARY}\n"),
         1 => format!("/zz\n  password = __import__('{CANARY}')\n"),
@@ -87,7 +92,8 @@ pub fn broken(random: &mut Random, parent: &Commit) -> Commit {
     commit
 }
 
-fn finished(random: &mut Random, parent: Option<String>, files: Vec<FileModel>) -> Commit {
+/// Returns a commit of these files.
+pub fn finished(random: &mut Random, parent: Option<String>, files: Vec<FileModel>) -> Commit {
     Commit {
         revision: random.hexadecimal(40),
         parent,

@@ -8,7 +8,7 @@ use treekeeper_sim::sabotage::Bug;
 use treekeeper_sim::{Options, programme};
 
 /// Seeds between two lines of progress.
-const STAGE_SEEDS: u64 = 10_000;
+const STAGE_SEEDS: u64 = 1_000;
 
 /// Runs seeds of the simulator until one shows something wrong.
 #[derive(Parser)]
@@ -28,6 +28,9 @@ struct Arguments {
     /// Continues after a violation.
     #[arg(long)]
     all: bool,
+    /// Makes every seed one about promotion.
+    #[arg(long)]
+    stages: bool,
     /// Runs with this deliberate bug, which must show.
     #[arg(long, value_enum)]
     bug: Option<Bug>,
@@ -38,6 +41,7 @@ fn main() -> std::process::ExitCode {
     let options = Options {
         bug: arguments.bug,
         is_printed: arguments.trace,
+        has_stages: arguments.stages || arguments.bug.is_some_and(Bug::needs_stages),
     };
     let (first, seeds) = match arguments.seed {
         Some(seed) => (seed, 1),

@@ -11,7 +11,10 @@ use memkeeper::database::Write;
 use treekeeper_core::exchange::{Ask, Found, Heard, Kind, Mode, Multi, NewNode, Stat};
 use treekeeper_core::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
 use treekeeper_core::model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
-use treekeeper_core::operation::{Op, Transaction};
+use treekeeper_core::operation::{Op, OpFault, Transaction};
+use treekeeper_core::promotion::LEDGER_PATH;
+use treekeeper_core::reconciler::HEALS_PATH;
+use treekeeper_core::reconciler::election::LEADER_PATH;
 
 /// Where candidates of the lock are.
 const QUEUES: [&str; 2] = [ZKTOOLS_LOCK, KAZOO_LOCK];
@@ -122,6 +125,39 @@ pub enum Bug {
     AwayWhileDeploying,
     /// A host's node does not say that it is deploying.
     DeployUnreported,
+    /// A transaction is sent after a reconnect, and the state is not read again.
+    RestoreUnnoticed,
+    /// A stage knows of another cluster's failure and turn only in memory, and forgets them at a restart.
+    FailureForgotten,
+    /// A cluster takes a turn of `max_parallel` by what its own replica knows.
+    TurnNotClaimed,
+    /// A commit with the tree of one that failed gets a new chance.
+    FailedTreeRetried,
+    /// A commit passes although somebody has changed its znodes by hand.
+    HandEditPasses,
+    /// A stop during a watch holds back no other cluster.
+    StopUnnoticed,
+    /// Only failed checks in a row fail a commit.
+    FlappingPasses,
+    /// A commit goes on although a newer one has reverted it during its soak.
+    RevertUnnoticed,
+    /// An automatic rollback leaves the top-level znodes that the failed commit created.
+    NewRootLeft,
+    /// Notifications come from the newest verdict alone.
+    FailureNotNotified,
+    /// A sync without the configuration of the stages deploys the newest commit.
+    StagesBypassed,
+    /// A commit passes without its soak.
+    SoakSkipped,
+    /// An approval admits the newest commit that has passed, whichever was reviewed.
+    ApprovesNewest,
+}
+
+impl Bug {
+    /// Returns whether only seeds with stages can show it.
+    pub fn needs_stages(self) -> bool {
+        self >= Bug::FailureForgotten
+    }
 }
 
 /// Alters messages between exchanges and the world.
@@ -175,6 +211,14 @@ impl Tampering {
             (Some(Bug::DeployUnreported), Ask::Set(path, data, at)) => {
                 Ok(Ask::Set(path, replaced(&data, ":\"deploying\"", ":\"done\""), at))
             }
+            (Some(Bug::FlappingPasses), Ask::Set(path, data, at)) => Ok(Ask::Set(
+                path,
+                replaced(&data, "\"failed_checks\":", "\"hidden\":"),
+                at,
+            )),
+            (Some(Bug::HealsForEver), Ask::Set(path, ..)) if path.as_str() == HEALS_PATH => {
+                Err(Heard::Refused(None, OpFault::NoNode))
+            }
             (_, ask) => Ok(ask),
         }
     }
@@ -192,6 +236,18 @@ impl Tampering {
             }
             (Some(Bug::TwinsSlotFreed), Heard::Found(found)) if ask.subject().1.starts_with(SLOTS_PATH) => {
                 Heard::Found(found.into_iter().map(|found| hidden(found, "at")).collect())
+            }
+            (Some(Bug::HealsNotInherited | Bug::HealsForEver), Heard::Found(_))
+                if ask.subject().1 == HEALS_PATH =>
+            {
+                Heard::Found(vec![Found::Absent])
+            }
+            (Some(Bug::StagesBypassed), Heard::Found(found)) if ask.subject().1 == LEDGER_PATH => {
+                Heard::Found(found.into_iter().map(|found| hidden(found, "stage")).collect())
+            }
+            // The newest candidate sees no other.
+            (Some(Bug::TwoLeaders), Heard::Found(found)) if ask.subject().1 == LEADER_PATH => {
+                Heard::Found(found.into_iter().map(without_the_first_child).collect())
             }
             (Some(Bug::OwnerIgnored), Heard::Stat(Some(stat), session)) => {
                 let ephemeral_owner = session;
@@ -265,6 +321,16 @@ pub fn hidden(found: Found, key: &str) -> Found {
             replaced(&data, &format!("\"{key}\":"), "\"hidden\":").into(),
             stat,
         ),
+        found => found,
+    }
+}
+
+fn without_the_first_child(found: Found) -> Found {
+    match found {
+        Found::Children(mut names) if names.len() > 1 => {
+            names.sort_by_key(|name| name.rsplit('-').next().map(str::to_owned));
+            Found::Children(names.split_off(1))
+        }
         found => found,
     }
 }

@@ -1,25 +1,30 @@
 //! One seed from its first draw to the last check: chaos, calm, and what must hold then.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use crate::checker::DataRules;
+use treekeeper_core::controller::ServiceRules;
 use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{Bump, Grants};
+use treekeeper_core::model::{Bump, Grants, OnDrift};
+use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
-use crate::actors::{self, Ask, Daemons, Scene, Setting};
+use crate::actors::{self, Ask, ClusterSettings, Daemons, Fleet, Scene, Setting};
 use crate::checker::{Checker, Ending, Limits};
 use crate::random::Random;
 use crate::repository::Repository;
 use crate::sabotage::Bug;
 use crate::time::{DAEMON_SECOND, MILLISECOND, Micros, SECOND};
 use crate::world::{Executor, Rates, TaskId, Tracing, World};
-use crate::{Counts, Violation, fleet, generate};
+use crate::{Counts, Violation, fleet, generate, pipeline};
 
 /// One of so many seeds is about many hosts, and not about many syncers.
 const FLEET_EVERY: u64 = 8;
+/// One of so many is about promotion; it takes as long as all the others together.
+const STAGES_EVERY: u64 = 32;
 
 /// How seeds are run.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +32,8 @@ pub struct Options {
     /// A planted bug, which the checker must find.
     pub bug: Option<Bug>,
     pub is_printed: bool,
+    /// Whether every seed is about promotion.
+    pub has_stages: bool,
 }
 
 /// Runs a seed and returns what was counted, or what is wrong.
@@ -39,7 +46,16 @@ pub fn run(seed: u64, options: &Options) -> Result<Counts, Box<Violation>> {
     } else {
         Tracing::Off
     };
-    match play(seed, options, tracing) {
+    let Ok(played) = std::panic::catch_unwind(|| play(seed, options, tracing)) else {
+        return Err(Box::new(Violation {
+            invariant: "an assertion",
+            what: "see the panic above".to_owned(),
+            zxid: 0,
+            seed,
+            trace: Vec::new(),
+        }));
+    };
+    match played {
         // The same seed is the same run: repeat it with the last events kept.
         Err(_) if tracing == Tracing::Off => play(seed, options, Tracing::Last),
         played => played,
@@ -48,6 +64,19 @@ pub fn run(seed: u64, options: &Options) -> Result<Counts, Box<Violation>> {
 
 fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Violation>> {
     let mut random = Random::new(seed);
+    let world = if options.has_stages || seed % STAGES_EVERY == 4 {
+        let setting = setting(&mut random, options);
+        pipeline::play(random, setting, tracing)
+    } else {
+        play_one_cluster((seed, random), options, tracing)
+    };
+    match world.violation() {
+        Some(violation) => Err(Box::new(Violation { seed, ..violation })),
+        None => Ok(world.with(|inner| std::mem::take(&mut inner.counts))),
+    }
+}
+
+fn play_one_cluster((seed, mut random): (u64, Random), options: &Options, tracing: Tracing) -> World {
     let repository = Repository::new(generate::first(&mut random));
     let (mut setting, rates) = setting(&mut random, options);
     let span = random.between(5, 25) * SECOND;
@@ -71,29 +100,20 @@ fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Vi
     setting.data = DataRules {
         has_ownership: seed % 5 == 1,
         is_store_small: seed % 7 == 2,
+        has_acl_rules: false,
     };
     let checker =
         Checker::new(repository.clone(), root, setting.transaction_bytes_max).with_data_rules(setting.data);
     let world = World::new(random, checker, tracing);
     world.with(|inner| inner.request_bytes_max = setting.request_bytes_max);
-    let scene = Rc::new(Scene {
-        world: world.clone(),
-        repository,
-        is_calm: Cell::new(false),
-        are_hosts_over: Cell::new(false),
-        is_unprotected: Cell::new(false),
-        daemons,
-        setting,
-    });
+    world.with(|inner| inner.keeps_transactions = options.bug == Some(Bug::RestoreUnnoticed));
+    let scene = Scene::new(world.clone(), repository, Rc::new(daemons), setting);
     let mut executor = Executor::new(world.clone());
     match is_fleet {
         true => executor.run(fleet::story(scene, rates)),
         false => executor.run(story(scene, rates, span)),
     }
-    match world.violation() {
-        Some(violation) => Err(Box::new(Violation { seed, ..violation })),
-        None => Ok(world.with(|inner| std::mem::take(&mut inner.counts))),
-    }
+    world
 }
 
 /// Makes hosts deploy one after another in some seeds; by draws of its own, so that the others stay as they are.
@@ -150,6 +170,7 @@ fn setting(random: &mut Random, options: &Options) -> (Setting, Rates) {
         deploys_per_mishap: 40,
         downtime_max: SECOND,
         data: DataRules::default(),
+        reloads: false,
         bug: options.bug,
     };
     let rates = match random.below(4) {
@@ -231,7 +252,7 @@ async fn story(scene: Rc<Scene>, rates: Rates, span: Micros) {
     world.join(&tasks).await;
     if !daemons.is_empty() {
         rest(&scene).await;
-        scene.daemons.is_over.set(true);
+        scene.daemons.end.cancel();
         world.join(&daemons).await;
     }
     // Every abandoned session has ended by then.
@@ -246,12 +267,44 @@ fn start_daemons(scene: &Rc<Scene>) -> Vec<TaskId> {
         return Vec::new();
     }
     world.spawn("fighter", actors::fighter(scene.clone()));
-    let replicas = 0..world.between(1, 2);
-    let daemon = |number| {
-        let daemon = actors::daemon(scene.clone(), scene.setting.locks[0]);
-        world.spawn(&format!("daemon {number}"), daemon)
+    let schedule = Schedule {
+        syncing: if world.below(8) == 0 {
+            Syncing::Manual
+        } else {
+            Syncing::Auto
+        },
+        drift: match world.below(6) {
+            0 => Drift::Off,
+            1 => Drift::Report,
+            _ => Drift::Heal,
+        },
+        rescan: Duration::from_secs(world.between(100, 900)),
+        ..Schedule::default()
     };
-    replicas.map(daemon).collect()
+    let cluster = ClusterSettings {
+        scene: scene.clone(),
+        rules: ServiceRules {
+            lock: scene.setting.locks[0],
+            is_daemon: true,
+            is_automatic: true,
+            ..ServiceRules::default()
+        },
+        schedule,
+        on_drift: OnDrift::Overwrite,
+        outbox: RefCell::default(),
+    };
+    let fleet = Rc::new(Fleet {
+        clusters: vec![cluster],
+        stages: [].into(),
+        checker: None,
+    });
+    let start = |number| {
+        world.spawn(
+            &format!("daemon {number}"),
+            actors::replica(Rc::clone(&fleet), number),
+        )
+    };
+    (0..world.between(1, 2)).map(start).collect()
 }
 
 /// Without faults, and with nobody else there, daemons deploy the newest commit or say why they can't.

@@ -39,8 +39,9 @@ pub(super) struct Daemon {
     ended: Micros,
     /// While it reads the cluster: every commit that the state named since.
     reading: Option<BTreeSet<Option<String>>>,
-    /// The same for what it has read last.
+    /// The same since it began the last reading that has ended.
     read: BTreeSet<Option<String>>,
+    has_read: bool,
     /// When it last began to ask who leads.
     attended: Moment,
     /// What it published last.
@@ -71,7 +72,7 @@ pub struct Published {
     /// Whether its last sync could not take the cluster lock.
     pub is_locked_out: bool,
     /// The moment up to which it has accounted for every write, if it looks for drift.
-    pub drift_at: Option<Moment>,
+    pub drift_at: Option<Micros>,
 }
 
 impl Checker {
@@ -171,6 +172,11 @@ impl Checker {
         }
     }
 
+    /// Notes that an operator's heal runs, with which the count of heals begins again.
+    pub fn heal_requested(&mut self) {
+        self.heals.clear();
+    }
+
     /// Notes that a daemon asks who leads.
     pub fn daemon_attends(&mut self, daemon: DaemonId) {
         self.daemons[daemon.0].attended = self.mirror.now;
@@ -206,7 +212,7 @@ impl Checker {
     /// Notes that a daemon has read the cluster.
     pub fn daemon_has_read(&mut self, daemon: DaemonId) {
         let daemon = &mut self.daemons[daemon.0];
-        daemon.read = daemon.reading.take().unwrap_or_default();
+        (daemon.read, daemon.has_read) = (daemon.reading.take().unwrap_or_default(), true);
     }
 
     /// Notes the commits that `/hosts` and the state name: daemons may be reading them, and another one is another wish.
@@ -224,19 +230,17 @@ impl Checker {
             self.wish = wish;
             self.heals.clear();
         }
-        for commits in self
-            .daemons
-            .iter_mut()
-            .filter_map(|daemon| daemon.reading.as_mut())
-        {
-            commits.insert(commit.clone());
+        for daemon in &mut self.daemons {
+            for commits in daemon.reading.iter_mut().chain([&mut daemon.read]) {
+                commits.insert(commit.clone());
+            }
         }
     }
 
-    /// S8: what a daemon publishes was so while it last read the cluster.
+    /// S8: what a daemon publishes was so at some time since it began its last reading.
     pub fn published(&mut self, daemon: DaemonId, published: Published) {
         let read = &self.daemons[daemon.0].read;
-        if !read.is_empty() && !read.contains(&published.commit) && !read.contains(&None) {
+        if self.daemons[daemon.0].has_read && !read.contains(&published.commit) && !read.contains(&None) {
             let what = format!(
                 "daemon {} publishes {published:?}, and the state named {read:?}",
                 daemon.0
@@ -246,14 +250,10 @@ impl Checker {
         if let ("in-sync" | "standby", Some(commit), Some(at)) =
             (published.state, &published.commit, published.drift_at)
         {
-            self.judge_in_sync(daemon, commit, at);
+            let at = self.times.partition_point(|time| *time < at);
+            self.judge_in_sync(daemon, commit, at as Moment);
         }
         self.daemons[daemon.0].published = Some(published);
-    }
-
-    /// Returns the present moment, for a daemon that names it.
-    pub fn moment(&self) -> Moment {
-        self.mirror.now
     }
 
     /// S10: at the moment that a published "in-sync" names, the tree was that of the commit.

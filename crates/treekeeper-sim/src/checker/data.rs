@@ -22,14 +22,19 @@ pub struct DataRules {
     pub has_ownership: bool,
     /// Whether the store is so small that backups are evicted, or do not fit.
     pub is_store_small: bool,
+    /// Whether syncs enforce the ACL rules of their commits.
+    pub has_acl_rules: bool,
 }
 
 /// A znode and the bytes that it had.
 pub(super) type Copy = (String, Vec<u8>);
 
-/// Returns whether a path is in the backups or in the ring of edits.
+/// Returns whether a path is in the backups, in the ring of edits, a record of owed steps, or the probe of an ACL.
 pub(super) fn is_record(path: &str) -> bool {
-    is_within(path, EDITS) || is_within(path, BACKUPS)
+    let is_named = ["/treekeeper/follow-up-owed-", "/treekeeper/acl-check-"]
+        .iter()
+        .any(|it| path.starts_with(it));
+    is_named || is_within(path, EDITS) || is_within(path, BACKUPS)
 }
 
 impl DataRules {
@@ -56,6 +61,7 @@ impl Checker {
     pub(super) fn not_in_git(&mut self, operation: Operation, transaction: &Transaction) -> Vec<Copy> {
         let observed = self.records[operation.0].observed.0;
         let changes = transaction.changes.iter().filter(|it| self.is_of_the_tree(it));
+        let changes = changes.filter(|it| !matches!(it, Applied::AclSet(_)));
         let overwritten = changes.filter_map(|change| self.mirror.nodes.get_key_value(path_of(change)));
         // Data versions repeat if a znode was created again, or the servers were restored, since the reading began.
         let seen = overwritten.filter(|(_, node)| node.created.max(self.mirror.restored) <= observed);
@@ -79,7 +85,10 @@ impl Checker {
         for copy in overwritten {
             if stored.contains(&copy) {
                 self.saved.push((copy, self.mirror.now));
-            } else if self.records[operation.0].restored.is_some() {
+            } else if self.records[operation.0]
+                .restored
+                .is_some_and(|it| it.has_lost_a_backup)
+            {
                 // The servers have undone the backup after they confirmed it; what they were restored from has the data.
             } else if self.data.is_store_small {
                 self.records[operation.0].is_unsaved = true;
@@ -95,8 +104,7 @@ impl Checker {
     /// I13: an operation says so if it has overwritten anything without a backup.
     pub(super) fn judge_unsaved(&mut self, operation: Operation, text: &str) {
         let record = &self.records[operation.0];
-        // Servers that are restored take the writes back, and with them what the operation could know of the loss.
-        if record.is_unsaved && record.restored.is_none() && !text.contains("no backup of") {
+        if record.is_unsaved && !text.contains("no backup of") {
             self.blame(
                 "I13",
                 format!("operation {} lost data and says: {text}", operation.0),

@@ -31,12 +31,15 @@ impl Checker {
             let path = path_of(change);
             if is_candidate(path) {
                 self.judge_candidate(operation, change, transaction.session.0);
+            } else if matches!(change, Applied::AclSet(_)) && self.data.has_acl_rules {
+                // No transaction can fence it; `acl_phase` checks each such call.
             } else if !self.is_preparation(change) && !path.starts_with(LEADERS) {
                 is_real |= !is_record(path);
                 has_records |= is_record(path);
             }
         }
         if has_records {
+            self.records[operation.0].backups += 1;
             self.judge_fence(operation, transaction.session.0);
         }
         if !is_real {
@@ -150,8 +153,7 @@ impl Checker {
         }
         let record = &self.records[operation.0];
         let has_read_it = record.stop_read == Some(self.mirror.nodes[HOSTS].version);
-        // After a restore, a stop can bring the very data versions back that the operation expects.
-        if !(record.permit.force && has_read_it) && record.restored.is_none() {
+        if !(record.permit.force && has_read_it) {
             self.blame("I4", format!("operation {} writes after ALL STOP", operation.0));
         }
     }
@@ -263,8 +265,7 @@ impl Checker {
         } else {
             Value::Bool(false)
         };
-        let is_unseen_stop = self.is_stopped() && self.records[operation.0].restored.is_some();
-        if after.get("version") != Some(&expected) && !is_unseen_stop {
+        if after.get("version") != Some(&expected) {
             let what = format!(
                 "sync {} leaves /hosts at {:?} instead of {expected}",
                 operation.0,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use memkeeper::database::{Applied, Data, Transaction};
 use serde_json::Value;
 
-use crate::commit::{Properties, STRING_VALUE};
+use crate::commit::{Properties, STRING_VALUE, is_within};
 
 /// What a node's data means (docs/tree-format.md, "What is stored").
 #[derive(Clone, Debug, PartialEq)]
@@ -106,6 +106,13 @@ impl Mirror {
         for change in &transaction.changes {
             self.written.insert(path_of(change).to_owned(), self.now);
         }
+    }
+
+    /// Counts the znodes and the `wanted` paths in these subtrees as written by others just now.
+    pub fn leave_to_others(&mut self, subtrees: &[String], wanted: Vec<String>) {
+        let paths = self.nodes.keys().cloned().chain(wanted);
+        let paths = paths.filter(|path| subtrees.iter().any(|subtree| is_within(path, subtree)));
+        self.written.extend(paths.map(|path| (path, self.now)));
     }
 
     /// Goes back to an earlier tree: it counts as a write by others to whatever that changes.

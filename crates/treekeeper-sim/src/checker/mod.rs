@@ -12,6 +12,7 @@ mod mirror;
 mod operator;
 mod order;
 mod past;
+mod promotion;
 mod record;
 mod remembered;
 mod reported;
@@ -19,7 +20,9 @@ mod rollout;
 mod takeover;
 mod whole;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use memkeeper::database::{Request, Transaction, Write};
 use serde_json::Value;
@@ -34,6 +37,7 @@ pub use daemon::{DaemonId, Published, Standing};
 pub use data::{DataRules, OWNED};
 pub use mirror::path_of;
 pub use past::Past;
+pub use promotion::{Promotion, StageRules};
 pub use record::Permit;
 use record::Record;
 pub use reported::{Ended, Ending};
@@ -138,6 +142,10 @@ pub struct Checker {
     synced: Moment,
     /// Sessions whose processes died: when the server last heard from them, and their timeouts.
     abandoned: BTreeMap<i64, (Micros, Micros)>,
+    /// The time of each moment of the mirror.
+    times: Vec<Micros>,
+    /// The checker of the fleet, and the number of this cluster in it.
+    promotion: Option<(Rc<RefCell<Promotion>>, usize)>,
     now: Micros,
     violation: Option<Violation>,
 }
@@ -172,6 +180,8 @@ impl Checker {
             observed: 0,
             synced: 0,
             abandoned: BTreeMap::new(),
+            times: Vec::new(),
+            promotion: None,
             now: 0,
             violation: None,
         }
@@ -336,11 +346,6 @@ impl Checker {
         self.violation.clone()
     }
 
-    /// Returns whether a violation was found.
-    pub fn is_violated(&self) -> bool {
-        self.violation.is_some()
-    }
-
     /// Records a violation, unless there is one already.
     pub fn blame(&mut self, invariant: &'static str, what: String) {
         if self.violation.is_none() {
@@ -358,6 +363,8 @@ impl Checker {
     fn apply(&mut self, transaction: &Transaction) {
         self.judge_freed(transaction);
         self.mirror.apply(transaction);
+        self.times.push(self.now);
+        self.judge_promotion(transaction);
         self.judge_reports(transaction);
         let lost: Vec<&str> = transaction
             .changes

@@ -22,9 +22,7 @@ impl Checker {
             return;
         }
         let record = &self.records[operation.0];
-        // After a restore, another sync can bring back the data versions that the operation expects.
         let is_granted = record.permit.any_history
-            || record.restored.is_some()
             || self.follows_rewind(&said.revision)
             || (self.granted.any_history && is_granted_to);
         let ancestry = self.repository.ancestry(&said.revision, deployed);

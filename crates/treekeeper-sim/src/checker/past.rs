@@ -46,9 +46,9 @@ impl Checker {
 
     /// Goes back, as the servers do now.
     pub fn restore(&mut self, past: &Past) {
-        // Slots are lost with everything else.
-        self.rollouts.is_restored = true;
+        self.rollouts.restore();
         self.mirror.restore(&past.mirror);
+        self.times.push(self.now);
         self.managed.clone_from(&past.managed);
         // The servers have lost what was healed since then, and a daemon what it healed for another commit before.
         self.heals.clear();
@@ -71,13 +71,15 @@ impl Record {
     /// Goes back to what its transactions had done by then.
     fn restore(&mut self, past: &Record) {
         if !self.is_done {
-            let had_ended = self.restored.is_some_and(|undone| undone.had_ended);
+            let before = self.restored.unwrap_or_default();
             self.restored = Some(Undone {
-                had_ended: had_ended || self.ends > 0,
+                had_ended: before.had_ended || self.ends > 0,
+                has_lost_a_backup: before.has_lost_a_backup || self.backups > past.backups,
             });
         }
         (self.writes, self.ends, self.changed) = (past.writes, past.ends, past.changed);
         (self.step, self.is_superseded) = (past.step, past.is_superseded);
+        (self.backups, self.is_unsaved) = (past.backups, past.is_unsaved);
         self.losses = past.losses.clone();
         self.applied.clone_from(&past.applied);
     }

@@ -39,6 +39,8 @@ pub struct Permit {
     pub follows: bool,
     /// It writes only what its commit has changed.
     pub keeps: bool,
+    /// The subtrees whose drift it leaves alone.
+    pub held: Vec<String>,
     /// It reverts what others have changed, for this daemon.
     pub heals: Option<DaemonId>,
 }
@@ -63,6 +65,8 @@ pub(super) struct Record {
     pub is_reading: bool,
     /// Transactions that changed more than the lock.
     pub writes: usize,
+    /// Transactions that wrote a backup or an entry of the edits.
+    pub backups: usize,
     /// Transactions that ended a sync.
     pub ends: usize,
     /// Nodes that its transactions created, set and deleted.
@@ -91,4 +95,6 @@ pub(super) struct Record {
 pub(super) struct Undone {
     /// Whether it had ended a sync, which it may have heard.
     pub had_ended: bool,
+    /// Whether it had written a backup that the restore has undone.
+    pub has_lost_a_backup: bool,
 }

@@ -43,8 +43,19 @@ pub(super) struct Rollouts {
     places: BTreeMap<i64, String>,
     /// The canaries of every sync, if all of them are in the roster.
     canaries: Vec<String>,
-    /// A restore from a backup loses slots and locks, and brings old reports back.
-    pub(super) is_restored: bool,
+    /// The machines that may hold a turn which a restore has undone, with the first version that each has begun since.
+    from_before_restore: BTreeMap<String, Option<Value>>,
+}
+
+impl Rollouts {
+    /// Notes that the servers were restored, which loses the slots and locks that were taken since the backup.
+    pub(super) fn restore(&mut self) {
+        self.from_before_restore = self.places.values().map(|place| (place.clone(), None)).collect();
+    }
+
+    fn may_have_lost_its_turn(&self, place: &str) -> bool {
+        self.from_before_restore.contains_key(place)
+    }
 }
 
 impl Checker {
@@ -63,16 +74,28 @@ impl Checker {
         let Deploy {
             host, place, limits, ..
         } = &deploy;
-        let running: Vec<&Deploy> = self.running().collect();
+        if let Some(first) = self.rollouts.from_before_restore.get_mut(place)
+            && first.get_or_insert_with(|| version.clone()) != version
+        {
+            self.rollouts.from_before_restore.remove(place);
+        }
+        if self.rollouts.may_have_lost_its_turn(place) {
+            self.rollouts.deploys.insert(place.clone(), deploy);
+            return;
+        }
+        let running = self
+            .running()
+            .filter(|other| !self.rollouts.may_have_lost_its_turn(&other.place));
+        let running: Vec<&Deploy> = running.collect();
         let conflict = running.iter().find(|other| {
             other.host == *host
                 || (limits.role.is_some() && other.limits.role == limits.role)
                 || (limits.lock.is_some() && other.limits.lock == limits.lock)
         });
         if let Some(other) = conflict {
-            self.blame_agent("A1", format!("{place} deploys beside {other:?}"));
+            self.blame("A1", format!("{place} deploys beside {other:?}"));
         } else if limits.parallel_max.is_some_and(|max| running.len() >= max) {
-            self.blame_agent("A1", format!("{place} deploys beside {} others", running.len()));
+            self.blame("A1", format!("{place} deploys beside {} others", running.len()));
         }
         self.judge_canaries(host, version);
         self.rollouts.deploys.insert(place.clone(), deploy);
@@ -93,13 +116,6 @@ impl Checker {
         !self.is_held() && self.unconverged().is_empty() && hosts.iter().all(|host| self.is_registered(host))
     }
 
-    /// Reports a violation of an agent, unless the servers were restored.
-    pub fn blame_agent(&mut self, invariant: &'static str, what: String) {
-        if !self.rollouts.is_restored {
-            self.blame(invariant, what);
-        }
-    }
-
     /// Returns the version that a host's node reports, unless the host is deploying.
     pub(super) fn version_run(&self, path: &str) -> Option<&Value> {
         let is_deploying = self
@@ -115,9 +131,10 @@ impl Checker {
             if let Applied::Deleted(path) = change
                 && SLOTS.iter().any(|slots| path.starts_with(slots))
                 && let Some(place) = self.rollouts.places.get(&transaction.session.0)
+                && !self.rollouts.may_have_lost_its_turn(place)
                 && let Some(holder) = self.mirror.property(path, "at").filter(|holder| *holder != place)
             {
-                self.blame_agent("A2", format!("{place} frees {path}, which {holder} has taken"));
+                self.blame("A2", format!("{place} frees {path}, which {holder} has taken"));
             }
         }
     }
@@ -131,7 +148,7 @@ impl Checker {
                 self.rollouts.reached.entry(reached).or_insert(self.now);
                 let place = self.rollouts.places.get(&transaction.session.0);
                 if self.running().any(|deploy| Some(&deploy.place) == place) {
-                    self.blame_agent(
+                    self.blame(
                         "A4",
                         format!("{path} can count as converged while its command runs"),
                     );
@@ -175,7 +192,7 @@ impl Checker {
             early = early.or(canaries.find(is_early));
         }
         if let Some(canary) = early {
-            self.blame_agent(
+            self.blame(
                 "A3",
                 format!("{host} deploys {version} before the canary {canary} has run it"),
             );

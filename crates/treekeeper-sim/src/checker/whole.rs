@@ -28,6 +28,12 @@ impl Checker {
             self.records[operation.0].permit.keeps,
             self.records[operation.0].kept_from.clone(),
         );
+        let held = self.records[operation.0].permit.held.clone();
+        let wanted = self
+            .meaning(&revision)
+            .map(|it| it.stored.keys().cloned().collect())
+            .unwrap_or_default();
+        self.mirror.leave_to_others(&held, wanted);
         let is_checked = !keeps || from.is_some();
         if let Some(difference) = is_checked
             .then(|| self.difference(&revision, from.as_deref(), observed))

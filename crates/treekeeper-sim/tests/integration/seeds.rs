@@ -1,4 +1,5 @@
-//! Seeds of the simulator, none of which may show a violation of I1 to I14, of S1 to S10 of daemons, or of A1 to A5 of agents.
+//! Seeds of the simulator, none of which may show a violation of I1 to I14, of S1 to S10 of daemons, of A1 to A5 of agents,
+//! or of P1 to P9 of promotion.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 
@@ -8,7 +9,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 49] = [
+const FLOORS: [(&str, u64); 62] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -44,6 +45,7 @@ const FLOORS: [(&str, u64); 49] = [
     ("restored: a single server", 200),
     ("restored: an ensemble", 200),
     ("restored: a lock that was released", 20),
+    ("restored: between two batches", 10),
     ("refused by a server that is behind", 500),
     ("agent: killed in a deploy", 100),
     ("agent: rebooted", 100),
@@ -58,6 +60,18 @@ const FLOORS: [(&str, u64); 49] = [
     ("daemon: healed", 300),
     ("daemon: contested", 1),
     ("daemon: trees remembered", 300),
+    ("daemon: actions", 30),
+    ("promotion: pushed a bad value", 50),
+    ("promotion: reverted", 5),
+    ("promotion: automatic rollbacks", 10),
+    ("promotion: automatic stops", 5),
+    ("promotion: failures notified", 40),
+    ("promotion: edited by hand", 30),
+    ("promotion: approved", 10),
+    ("promotion: plain syncs", 30),
+    ("promotion: reloads", 100),
+    ("promotion: configurations reloaded", 10),
+    ("promotion: ACLs checked", 50),
 ];
 
 #[test]

@@ -16,6 +16,7 @@ fn every_bug_on_purpose_is_found() {
     for &bug in all {
         let options = Options {
             bug: Some(bug),
+            has_stages: bug.needs_stages(),
             ..Options::default()
         };
         let played = programme::play(0..SEEDS_MAX, &options, false);

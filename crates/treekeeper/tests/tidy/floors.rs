@@ -34,6 +34,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
             ("reconciler", 3),
             ("report", 3),
             ("notification", 4),
+            ("controller", 4),
             ("lib", 9),
         ],
     ),
@@ -62,6 +63,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
         &[
             ("program", 3),
             ("progress", 3),
+            ("runtime", 3),
             ("git", 3),
             ("http", 3),
             ("service_manager", 3),
@@ -100,6 +102,7 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
         &[
             ("commit", 0),
             ("counts", 0),
+            ("planted", 0),
             ("protocol", 0),
             ("random", 0),
             ("sabotage", 0),
@@ -117,9 +120,9 @@ const FLOORS: &[(&str, &[(&str, u8)])] = &[
             ("saboteur", 7),
             ("driver", 8),
             ("acl_phase", 8),
-            ("promotion", 8),
             ("actors", 9),
             ("fleet", 10),
+            ("pipeline", 10),
             ("scenario", 11),
             ("programme", 12),
             ("main", 13),
@@ -171,6 +174,8 @@ const SAME_FLOOR: &[(&str, &str)] = &[
     ("intervention", "operation"),
     ("git", "progress"),
     ("zk", "progress"),
+    ("runtime", "progress"),
+    ("zk", "runtime"),
 ];
 
 #[test]

@@ -1,0 +1,327 @@
+//! Checks a fleet against P1 to P9 of docs/internals/testing.md.
+//!
+//! It judges by what is in the znodes and for how long. No verdict of the product permits anything here: one
+//! that has failed only demands a notification.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use memkeeper::database::Transaction;
+use serde_json::Value;
+
+use super::mirror::{Mirror, path_of};
+use super::{Checker, HOSTS, STATE, Who};
+use crate::commit::root_of;
+use crate::planted::{Harm, Planted};
+use crate::repository::Repository;
+use crate::time::{MILLISECOND, Micros};
+
+const LEDGER: &str = "/treekeeper/promotion";
+
+/// Without faults, every daemon acts on a stop or a push within this time.
+const REACTION_MAX: Micros = 400 * MILLISECOND;
+
+/// The configuration of one stage.
+#[derive(Clone, Debug)]
+pub struct StageRules {
+    pub clusters: Vec<usize>,
+    pub max_parallel: Option<usize>,
+    /// How long a commit must be healthy.
+    pub required: Micros,
+    pub needs_approval: bool,
+}
+
+/// The checker of a fleet.
+#[derive(Debug)]
+pub struct Promotion {
+    repository: Repository,
+    stages: Vec<StageRules>,
+    /// Whether no fault delays a daemon, so that [`REACTION_MAX`] holds.
+    is_timely: bool,
+    /// By cluster: each commit that a sync has begun to write, and when.
+    deployments: BTreeMap<usize, Vec<(String, Micros)>>,
+    /// The clusters that each bad value has reached.
+    reached: BTreeMap<Planted, BTreeSet<usize>>,
+    approved: BTreeSet<String>,
+    /// By cluster: the commit whose watch a stop has interrupted, and when.
+    stopped: BTreeMap<usize, (String, Micros)>,
+    /// The commits that were reverted during a watch, with its stage.
+    reverted: BTreeMap<String, usize>,
+    failed: BTreeSet<(usize, String)>,
+    notified: BTreeSet<(usize, String)>,
+    /// By cluster: the times of its health checks, for the application that fails every fourth.
+    checks: BTreeMap<usize, BTreeSet<String>>,
+}
+
+/// An invariant, and how it was violated.
+type Judged = Result<(), (&'static str, String)>;
+
+impl Promotion {
+    /// Returns the checker of clusters that have nothing yet.
+    pub fn new(repository: Repository, stages: Vec<StageRules>, is_timely: bool) -> Promotion {
+        Promotion {
+            repository,
+            stages,
+            is_timely,
+            deployments: BTreeMap::new(),
+            reached: BTreeMap::new(),
+            approved: BTreeSet::new(),
+            stopped: BTreeMap::new(),
+            reverted: BTreeMap::new(),
+            failed: BTreeSet::new(),
+            notified: BTreeSet::new(),
+            checks: BTreeMap::new(),
+        }
+    }
+
+    /// Notes that the operator approves a commit.
+    pub fn approve(&mut self, commit: &str) {
+        self.approved.insert(commit.to_owned());
+    }
+
+    /// Notes a notification that a commit has failed in a cluster.
+    pub fn notified(&mut self, cluster: usize, commit: String) {
+        self.notified.insert((cluster, commit));
+    }
+
+    /// Notes that a commit was pushed which restores the tree of `restored`, in place of that of `commit`.
+    pub fn revert(&mut self, commit: &str, restored: &str, now: Micros) {
+        for (&cluster, deployed) in self.deployments.iter().filter(|_| self.is_timely) {
+            let stage = self.stage_of(cluster);
+            if let [.., (before, _), (current, _)] = &deployed[..]
+                && current == commit
+                && self.have_one_tree(before, restored)
+                && !self.failed.contains(&(cluster, before.clone()))
+                && self.time_with(cluster, commit, now) + REACTION_MAX < self.stages[stage].required
+            {
+                self.reverted.entry(commit.to_owned()).or_insert(stage);
+            }
+        }
+    }
+
+    fn stage_of(&self, cluster: usize) -> usize {
+        self.stages
+            .iter()
+            .position(|it| it.clusters.contains(&cluster))
+            .unwrap_or(0)
+    }
+
+    fn have_one_tree(&self, one: &str, other: &str) -> bool {
+        let (one, other) = (self.repository.get(one), self.repository.get(other));
+        one.zip(other)
+            .is_some_and(|(one, other)| one.desired == other.desired)
+    }
+
+    /// Returns for how long a cluster has had the tree of a commit in all.
+    fn time_with(&self, cluster: usize, commit: &str, now: Micros) -> Micros {
+        let deployed = self.deployments.get(&cluster).map_or(&[][..], Vec::as_slice);
+        let ends = deployed.iter().skip(1).map(|(_, at)| *at).chain([now]);
+        let spans = deployed
+            .iter()
+            .zip(ends)
+            .filter(|((it, _), _)| self.have_one_tree(it, commit));
+        spans.map(|((_, began), ended)| ended - began).sum()
+    }
+
+    /// P1, P2: a bad value reaches no later stage, and at most `max_parallel` clusters of the first one that it harms.
+    fn judge_value(&mut self, cluster: usize, value: Planted) -> Judged {
+        let (stage, reached) = (self.stage_of(cluster), self.reached.entry(value).or_default());
+        reached.insert(cluster);
+        let StageRules {
+            clusters,
+            max_parallel,
+            ..
+        } = &self.stages[stage];
+        let count = clusters.iter().filter(|it| reached.contains(it)).count();
+        // The health period can be over before enough checks have failed.
+        let is_limited = stage == value.stage && value.harm != Harm::Flapping;
+        if stage > value.stage {
+            Err((
+                "P1",
+                format!("{value:?} reaches cluster {cluster} of stage {stage}"),
+            ))
+        } else if is_limited && max_parallel.is_some_and(|limit| count > limit) {
+            Err(("P2", format!("{value:?} reaches the clusters {reached:?}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// P5 to P8: a commit that is new to a cluster was approved and has soaked, and no stop or revert holds it back.
+    fn judge_deployment(&mut self, cluster: usize, commit: &str, now: Micros) -> Judged {
+        let deployed = self.deployments.entry(cluster).or_default();
+        let is_known = deployed.iter().any(|(it, _)| it == commit);
+        if deployed.last().is_none_or(|(last, _)| last != commit) {
+            deployed.push((commit.to_owned(), now));
+        }
+        if is_known {
+            return Ok(());
+        }
+        let (stage, what) = (
+            self.stage_of(cluster),
+            format!("cluster {cluster} deploys {commit}"),
+        );
+        let earlier = stage.checked_sub(1).map(|before| &self.stages[before]);
+        let is_soaked = |it: &StageRules| {
+            it.clusters
+                .iter()
+                .all(|other| self.time_with(*other, commit, now) >= it.required)
+        };
+        let is_stopped =
+            |(it, at): &(String, Micros)| self.is_timely && it == commit && at + REACTION_MAX < now;
+        if self.stages[stage].needs_approval && !self.approved.contains(commit) {
+            Err(("P5", format!("{what}, which nobody has approved")))
+        } else if !earlier.is_none_or(is_soaked) {
+            Err(("P6", format!("{what}, which has not soaked in the stage before")))
+        } else if self.stopped.values().any(is_stopped) {
+            Err(("P7", format!("{what}, whose watch a stop has interrupted")))
+        } else if self.reverted.get(commit).is_some_and(|at| *at < stage) {
+            Err(("P8", format!("{what}, which was reverted during its watch")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// P9: a rollback removes the top-level znodes that the commit which it undoes has added.
+    fn judge_rollback(&self, cluster: usize, mirror: &Mirror) -> Judged {
+        let Some([.., (undone, _), (target, _)]) = self.deployments.get(&cluster).map(Vec::as_slice) else {
+            return Ok(());
+        };
+        let (Some(undone), Some(target)) = (self.repository.get(undone), self.repository.get(target)) else {
+            return Ok(());
+        };
+        let mut added = undone
+            .desired
+            .nodes
+            .keys()
+            .filter(|path| !target.desired.trimmed.contains(root_of(path)));
+        match added.find(|path| self.is_timely && mirror.nodes.contains_key(*path)) {
+            Some(path) => Err(("P9", format!("the rollback of cluster {cluster} leaves {path}"))),
+            None => Ok(()),
+        }
+    }
+
+    fn note_stop(&mut self, cluster: usize, is_stopped: bool, now: Micros) {
+        let current = self.deployments.get(&cluster).and_then(|it| it.last());
+        let required = self.stages[self.stage_of(cluster)].required;
+        match current.filter(|_| is_stopped) {
+            Some((commit, _)) if self.time_with(cluster, commit, now) < required => {
+                self.stopped.entry(cluster).or_insert((commit.clone(), now));
+            }
+            Some(_) => {}
+            None => drop(self.stopped.remove(&cluster)),
+        }
+    }
+
+    fn judge(&mut self, (cluster, checker): (usize, &Checker), transaction: &Transaction) -> Judged {
+        let (mirror, now) = (&checker.mirror, checker.now);
+        let who = checker.sessions.get(&transaction.session.0).map(|(who, _)| *who);
+        let text = |key| mirror.property(STATE, key).and_then(Value::as_str);
+        for path in transaction.changes.iter().map(path_of) {
+            match (path, who) {
+                (HOSTS, _) => self.note_stop(cluster, checker.is_stopped(), now),
+                (LEDGER, _) => {
+                    let verdicts = mirror.property(LEDGER, "verdicts").and_then(Value::as_array);
+                    let times = verdicts
+                        .into_iter()
+                        .flatten()
+                        .filter_map(|it| it["watch"]["checked_at"].as_str());
+                    self.checks
+                        .entry(cluster)
+                        .or_default()
+                        .extend(times.map(str::to_owned));
+                    let failed = verdicts
+                        .into_iter()
+                        .flatten()
+                        .filter(|it| it["state"] == "failed");
+                    self.failed
+                        .extend(failed.filter_map(|it| Some((cluster, it["commit"].as_str()?.to_owned()))));
+                }
+                (STATE, Some(Who::Treekeeper(operation))) => {
+                    if let Some(commit) = text("to").or(text("commit")) {
+                        self.judge_deployment(cluster, commit, now)?;
+                    }
+                    if checker.records[operation.0].permit.any_history && text("to").is_none() {
+                        self.judge_rollback(cluster, mirror)?;
+                    }
+                }
+                _ => {
+                    if let Some(value) = mirror.properties(path).and_then(Planted::among) {
+                        self.judge_value(cluster, value)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Checker {
+    /// Makes it the checker of one cluster of a fleet.
+    pub fn in_fleet(self, promotion: &Rc<RefCell<Promotion>>, cluster: usize) -> Checker {
+        Checker {
+            promotion: Some((Rc::clone(promotion), cluster)),
+            ..self
+        }
+    }
+
+    /// Returns the bad values that harm the cluster's application now, each with its znode.
+    pub fn harmful(&self) -> Vec<(String, Harm)> {
+        let stage = self
+            .promotion
+            .as_ref()
+            .map_or(0, |(it, cluster)| it.borrow().stage_of(*cluster));
+        let found = self
+            .mirror
+            .nodes
+            .keys()
+            .filter_map(|path| Some((path, Planted::among(self.mirror.properties(path)?)?)));
+        found
+            .filter(|(_, it)| it.stage <= stage)
+            .map(|(path, it)| (path.clone(), it.harm))
+            .collect()
+    }
+
+    /// Returns how many health checks the cluster has recorded.
+    pub fn checks_recorded(&self) -> usize {
+        self.promotion
+            .as_ref()
+            .and_then(|(it, cluster)| Some(it.borrow().checks.get(cluster)?.len()))
+            .unwrap_or(0)
+    }
+
+    /// Returns whether `/hosts` names a commit.
+    pub fn is_at(&self, commit: &str) -> bool {
+        self.mirror
+            .property(HOSTS, "version")
+            .is_some_and(|it| it == commit)
+    }
+
+    /// P3: every failure in this cluster was notified.
+    pub fn judge_notifications(&mut self) {
+        let Some((promotion, cluster)) = self.promotion.clone() else {
+            return;
+        };
+        let promotion = promotion.borrow();
+        if let Some((_, commit)) = promotion
+            .failed
+            .difference(&promotion.notified)
+            .find(|it| it.0 == cluster)
+        {
+            self.blame(
+                "P3",
+                format!("the failure of {commit} in cluster {cluster} was not notified"),
+            );
+        }
+    }
+
+    /// Checks a transaction that has been applied.
+    pub(super) fn judge_promotion(&mut self, transaction: &Transaction) {
+        if let Some((promotion, cluster)) = self.promotion.clone()
+            && let Err((invariant, what)) = promotion.borrow_mut().judge((cluster, self), transaction)
+        {
+            self.blame(invariant, what);
+        }
+    }
+}

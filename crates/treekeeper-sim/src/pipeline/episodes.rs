@@ -1,0 +1,140 @@
+//! The commits of a fleet, each with what people or faults do to it at a bad moment.
+
+use std::rc::Rc;
+
+use treekeeper_core::intervention::Command;
+
+use super::{author, operator};
+use crate::actors::{self, Fleet};
+use crate::checker::{Checker, Who};
+use crate::planted::Harm;
+use crate::sabotage::Bug;
+use crate::time::{MILLISECOND, Micros, SECOND};
+
+/// How long an episode waits for its commit to arrive in a cluster.
+const ARRIVAL_MAX: Micros = 4 * SECOND;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Episode {
+    Good,
+    Broken,
+    /// A bad value, and then a commit that changes no file.
+    BadAndQuiet,
+    Flapping,
+    Reverted,
+    FixedByHand,
+    Stopped,
+    /// A bad value, and then an outage of its cluster with a restart.
+    BadAndDown,
+}
+
+const EPISODES: [Episode; 8] = [
+    Episode::Good,
+    Episode::Broken,
+    Episode::BadAndQuiet,
+    Episode::Flapping,
+    Episode::Reverted,
+    Episode::FixedByHand,
+    Episode::Stopped,
+    Episode::BadAndDown,
+];
+
+/// Plays episodes until the scene is calm; the next one may begin before the commit of the last has a verdict.
+pub(super) async fn play(fleet: Rc<Fleet>, has_faults: bool) {
+    let scene = &fleet.clusters[0].scene;
+    let world = &scene.world;
+    let pause = async |max| world.sleep(world.between(MILLISECOND, max)).await;
+    while !scene.is_calm.get() {
+        let episode = world.draw(|random| *random.pick(&EPISODES));
+        match episode {
+            Episode::Good => drop(author::push_good(scene)),
+            Episode::Broken => author::push_broken(scene),
+            Episode::Flapping => {
+                author::push_bad(&fleet, Harm::Flapping);
+                pause(6 * SECOND).await;
+            }
+            Episode::Reverted => {
+                let commit = author::push_good(scene);
+                arrival(&fleet, |it| it.is_at(&commit.revision)).await;
+                pause(SECOND).await;
+                author::revert(&fleet, &commit);
+            }
+            Episode::Stopped => {
+                let commit = author::push_good(scene);
+                if let Some(cluster) = arrival(&fleet, |it| it.is_at(&commit.revision)).await {
+                    pause(SECOND).await;
+                    let stop = Command::Stop { reason: None };
+                    actors::act(&fleet.clusters[cluster].scene, Who::Operator, stop, false).await;
+                }
+            }
+            _ => Box::pin(bad(&fleet, episode, has_faults)).await,
+        }
+        if episode == Episode::BadAndQuiet || world.below(4) == 0 {
+            pause(SECOND).await;
+            author::push_quiet(scene);
+        }
+        pause(if world.below(3) == 0 { SECOND } else { 5 * SECOND }).await;
+    }
+}
+
+async fn bad(fleet: &Rc<Fleet>, episode: Episode, has_faults: bool) {
+    let before: Vec<_> = fleet
+        .clusters
+        .iter()
+        .flat_map(|it| it.scene.world.with_checker(|it| it.harmful()))
+        .collect();
+    author::push_bad(fleet, Harm::Unhealthy);
+    let Some(cluster) = arrival(fleet, |it| {
+        it.harmful().iter().any(|found| !before.contains(found))
+    })
+    .await
+    else {
+        return;
+    };
+    let world = &fleet.clusters[cluster].scene.world;
+    world.sleep(world.between(0, 500 * MILLISECOND)).await;
+    if episode == Episode::FixedByHand {
+        operator::edit(fleet, cluster).await;
+    } else if episode == Episode::BadAndDown && has_faults {
+        outage(fleet, cluster);
+        restart(fleet).await;
+    }
+}
+
+/// Returns the first cluster of which something becomes true.
+async fn arrival(fleet: &Fleet, is_there: impl Fn(&Checker) -> bool) -> Option<usize> {
+    let world = &fleet.clusters[0].scene.world;
+    let deadline = world.now() + ARRIVAL_MAX;
+    while world.now() < deadline {
+        world.sleep(20 * MILLISECOND).await;
+        let found = fleet
+            .clusters
+            .iter()
+            .position(|it| it.scene.world.with_checker(|it| is_there(it)));
+        if found.is_some() {
+            return found;
+        }
+    }
+    None
+}
+
+/// Makes a cluster unreachable for a while.
+pub(super) fn outage(fleet: &Fleet, cluster: usize) {
+    let world = &fleet.clusters[cluster].scene.world;
+    world.count("faults");
+    world.count("outages");
+    world.outage(world.between(50 * MILLISECOND, 6 * SECOND));
+}
+
+/// Kills one replica or both.
+pub(super) async fn restart(fleet: &Rc<Fleet>) {
+    let scene = &fleet.clusters[0].scene;
+    scene.world.count("faults");
+    if scene.setting.bug == Some(Bug::FailureForgotten) {
+        operator::forget_copies(fleet).await;
+    }
+    for number in u64::from(scene.world.below(3) == 0)..2 {
+        scene.daemons.kills.set(Some(number));
+        scene.world.sleep(MILLISECOND).await;
+    }
+}

@@ -1,0 +1,202 @@
+//! The operator of a fleet: stops, resumes, edits by hand, approves, queues actions and runs a plain `sync`.
+
+use std::rc::Rc;
+
+use treekeeper_core::action::{Action, ActionRequest, HealBody, Overrides, SyncBody};
+use treekeeper_core::controller::daemon::queue;
+use treekeeper_core::controller::store::ledger;
+use treekeeper_core::controller::{Link, Run, Runtime, Service as _, SyncRequest, deploy};
+use treekeeper_core::intervention::Command;
+use treekeeper_core::operation::Mode;
+use treekeeper_core::promotion::{Grant, Ledger};
+
+use super::author::PATHS;
+use crate::actors::{self, Fleet, Plain, Service};
+use crate::checker::Who;
+use crate::commit::root_of;
+use crate::process::{Clock, Token};
+use crate::sabotage::Bug;
+use crate::time::{MILLISECOND, SECOND};
+
+/// Operates the fleet until the scene is calm.
+pub(super) async fn operate(fleet: Rc<Fleet>) {
+    let world = &fleet.clusters[0].scene.world;
+    while !fleet.clusters[0].scene.is_calm.get() {
+        world
+            .sleep(world.between(20 * MILLISECOND, 500 * MILLISECOND))
+            .await;
+        world.crashable(Box::pin(act(&fleet))).await;
+    }
+}
+
+async fn act(fleet: &Rc<Fleet>) {
+    let world = &fleet.clusters[0].scene.world;
+    let cluster = world.below(fleet.clusters.len() as u64) as usize;
+    let scene = &fleet.clusters[cluster].scene;
+    match world.below(16) {
+        0 if world.below(2) == 0 => {
+            drop(actors::act(scene, Who::Operator, Command::Stop { reason: None }, true).await)
+        }
+        1..=5 => drop(
+            actors::act(
+                scene,
+                Who::Resume,
+                Command::Resume {
+                    version: None,
+                    force: false,
+                },
+                true,
+            )
+            .await,
+        ),
+        6..=8 => approve(fleet).await,
+        9 => drop(plain_sync(fleet, cluster).await),
+        10 => drop(submit(fleet, cluster, sync(fleet, false)).await),
+        11 if world.below(2) == 0 => drop(submit(fleet, cluster, Action::Heal(HealBody::default())).await),
+        12 => edit(fleet, cluster).await,
+        _ => {}
+    }
+}
+
+/// Replaces a bad value by hand, or sometimes a good one.
+pub(super) async fn edit(fleet: &Fleet, cluster: usize) {
+    let scene = &fleet.clusters[cluster].scene;
+    let (world, bad) = (&scene.world, scene.world.with_checker(|it| it.harmful()));
+    let bad = bad
+        .into_iter()
+        .map(|(path, _)| path)
+        .find(|path| root_of(path) == "app");
+    let good = (world.below(8) == 0).then(|| world.draw(|random| (*random.pick(&PATHS)).to_owned()));
+    if let Some(path) = bad.or(good) {
+        let client = Plain::open(scene, Who::OtherClient, SECOND).await;
+        if client.set(&path, br#"{"value":"by hand"}"#, -1).await {
+            world.count("promotion: edited by hand");
+        }
+        client.close().await;
+    }
+}
+
+/// Approves the commit that waits for it, if one does.
+async fn approve(fleet: &Rc<Fleet>) {
+    let (scene, stage) = (&fleet.clusters[0].scene, fleet.stages.len() - 1);
+    let (Some(promoter), Some(checker)) = (scene.daemons.promoter.borrow().clone(), &fleet.checker) else {
+        return;
+    };
+    let clock = Clock::of(&scene.world);
+    let Some(reviewed) = promoter.facts().decide(stage, clock.time()).unapproved else {
+        return;
+    };
+    checker.borrow_mut().approve(reviewed.as_str());
+    scene.world.sleep(scene.world.between(0, SECOND)).await;
+    let facts = promoter.facts();
+    let newest = facts.decide(stage, clock.time()).unapproved;
+    let commit = newest
+        .filter(|_| scene.setting.bug == Some(Bug::ApprovesNewest))
+        .unwrap_or(reviewed);
+    let Ok(approval) = facts.approval(stage, (Grant::Approve, &commit), "operator", clock.time()) else {
+        return;
+    };
+    scene.world.count("promotion: approved");
+    for (cluster, _) in facts
+        .members
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.stage == Some(stage))
+    {
+        change_ledger(fleet, cluster, |ledger| ledger.approve(approval.clone())).await;
+    }
+}
+
+/// Runs `sync` with a configuration that knows nothing of stages.
+async fn plain_sync(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
+    let service = Service::of_command(fleet, cluster);
+    let mut link = service.connect().await.ok()?;
+    let mut run = Run {
+        link: &mut link,
+        updates: &(),
+        cancel: &Token::default(),
+    };
+    let synced = deploy::sync(&service, SyncRequest::default(), Mode::Apply, &mut run).await;
+    link.close().await;
+    synced.ok().map(|_| {
+        fleet.clusters[cluster]
+            .scene
+            .world
+            .count("promotion: plain syncs")
+    })
+}
+
+/// Returns a sync of the stage's commit, or sometimes of the newest one.
+fn sync(fleet: &Fleet, force: bool) -> Action {
+    let scene = &fleet.clusters[0].scene;
+    Action::Sync(SyncBody {
+        revision: (scene.world.below(3) == 0).then(|| scene.repository.tip().revision.clone()),
+        overrides: Overrides {
+            force,
+            ..Overrides::default()
+        },
+        commit: None,
+    })
+}
+
+/// Queues an action for the cluster's leader.
+async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) -> Option<()> {
+    let service = Service::of_command(fleet, cluster);
+    let link = service.connect().await.ok()?;
+    let request = ActionRequest {
+        action,
+        by: "operator".to_owned(),
+        reason: None,
+    };
+    let queued = queue(link.session(), &request, &service.runtime().new_id()).await;
+    link.close().await;
+    queued.ok().map(drop)
+}
+
+async fn change_ledger(fleet: &Rc<Fleet>, cluster: usize, change: impl Fn(&mut Ledger)) -> Option<()> {
+    let service = Service::of_command(fleet, cluster);
+    let link = service
+        .runtime()
+        .within(std::time::Duration::from_secs(3), service.connect())
+        .await?
+        .ok()?;
+    let stored = ledger::update(link.session(), |ledger, _| change(ledger)).await;
+    link.close().await;
+    stored.ok().map(drop)
+}
+
+/// A bug's: removes what clusters store about each other.
+pub(super) async fn forget_copies(fleet: &Rc<Fleet>) {
+    for cluster in 0..fleet.clusters.len() {
+        change_ledger(fleet, cluster, |ledger| {
+            (ledger.rejections, ledger.turns) = Default::default()
+        })
+        .await;
+    }
+}
+
+/// Resumes, approves, and removes the bad top-level znodes that no sync prunes; returns whether there was one.
+///
+/// With `is_impatient` it also heals its own edits, and forces syncs past hosts that do not converge.
+pub(super) async fn recover(fleet: &Rc<Fleet>, is_impatient: bool) -> bool {
+    let mut has_cleaned = false;
+    for (cluster, scene) in fleet.clusters.iter().map(|it| &it.scene).enumerate() {
+        if scene.world.with_checker(|it| it.is_held()) {
+            actors::resume(scene).await;
+        }
+        let harmful = scene.world.with_checker(|it| it.harmful());
+        for (path, _) in harmful.iter().filter(|(path, _)| root_of(path) != "app") {
+            let client = Plain::open(scene, Who::OtherClient, SECOND).await;
+            has_cleaned |= client.delete(path).await;
+            client.close().await;
+        }
+        if is_impatient && scene.world.below(4) == 0 {
+            submit(fleet, cluster, Action::Heal(HealBody::default())).await;
+        }
+        if is_impatient && !scene.world.with_checker(|it| it.have_converged(&[])) {
+            submit(fleet, cluster, sync(fleet, true)).await;
+        }
+    }
+    approve(fleet).await;
+    has_cleaned
+}

@@ -1,0 +1,45 @@
+//! The bad values that the generator plants, which the simulated application and the checker recognize.
+
+/// The way in which a value is bad.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Harm {
+    /// Every health check fails.
+    Unhealthy,
+    /// One health check in four fails.
+    Flapping,
+    /// The reload fails.
+    Refused,
+}
+
+/// A bad value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Planted {
+    pub harm: Harm,
+    /// The first stage whose application it harms.
+    pub stage: usize,
+    /// Unique in a run.
+    pub number: u64,
+}
+
+/// The property that has it.
+pub const VALUE: &str = "value";
+
+const HARMS: [Harm; 3] = [Harm::Unhealthy, Harm::Flapping, Harm::Refused];
+
+impl Planted {
+    /// Returns it as a property's value.
+    pub fn text(self) -> String {
+        format!("{:?} {} {}", self.harm, self.stage, self.number)
+    }
+
+    /// Returns the bad value among the properties of a znode, if there is one.
+    pub fn among(properties: &serde_json::Map<String, serde_json::Value>) -> Option<Planted> {
+        let mut words = properties.get(VALUE)?.as_str()?.split(' ');
+        let word = words.next()?;
+        Some(Planted {
+            harm: HARMS.into_iter().find(|harm| format!("{harm:?}") == word)?,
+            stage: words.next()?.parse().ok()?,
+            number: words.next()?.parse().ok()?,
+        })
+    }
+}

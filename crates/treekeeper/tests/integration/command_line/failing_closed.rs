@@ -102,6 +102,31 @@ fn a_failure_survives_a_restart_without_its_cluster() {
 }
 
 #[test]
+fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
+    let mut scene = Scene::new(
+        &["dev-1", "prod-1", "prod-2"],
+        "period = '0s'\nfailures = 1000",
+        ONE_BY_ONE,
+    );
+    scene.push("bad-prod");
+    wait("the deployment", || scene.value("prod-1") == "bad-prod");
+    drop(scene.daemon);
+    scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
+    scene
+        .fleet
+        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
+    let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
+    assert!(refused.contains("deploys to 1 at a time"), "{refused}");
+    let fix = scene
+        .fleet
+        .repository
+        .commit(&[("app.zk", "/app\n  v = 'fix'\n")]);
+    scene.fleet.run("sync --wait --cluster dev-1").expect(0);
+    scene.fleet.run("sync --cluster prod-2").expect(0);
+    assert_eq!(scene.fleet.version("prod-2"), fix);
+}
+
+#[test]
 fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
     let scene = Scene::new(
         &["dev-1", "prod-1", "prod-2"],
@@ -114,7 +139,7 @@ fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
         "status --cluster prod-1",
         &format!("`treekeeper rollback {first} --force"),
     );
-    scene.fleet.repository.commit(&[("README", "typo")]);
+    scene.fleet.repository.commit_index("no change to the tree");
     scene.wait_until_shown(
         "status --fetch --cluster prod-2",
         &format!("has the same tree as {bad:.12}, which failed in prod-1"),
@@ -247,7 +272,7 @@ fn outside_of_stages_a_failed_tree_is_not_deployed_again_either() {
     let scene = Scene::new(&["dev-1"], "period = '0s'\non_failure = 'rollback'", "");
     let bad = scene.push("bad-dev");
     scene.wait_for_event("rolled-back", &bad);
-    scene.fleet.repository.commit(&[("README", "typo")]);
+    scene.fleet.repository.commit_index("no change to the tree");
     scene.wait_until_shown(
         "status --fetch",
         &format!("it has the same tree as {bad:.12}, which failed here"),

@@ -76,7 +76,7 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
         assert!(shop.said("history show 2", 0).contains("solr.SerchHandler"));
 
         shop.commit("readme", BAD);
-        shop.run("sync").expect(9);
+        assert!(shop.said("sync", 3).contains("has the same tree"));
         assert_eq!(shop.version(), shop.first);
         let fix = shop.commit("fix", "<fixed/>");
         shop.run("sync").expect(0);
@@ -95,7 +95,8 @@ fn an_explicit_on_failure_wins_and_no_later_commit_passes_with_the_refused_files
     assert_eq!(shop.version(), bad);
     assert!(shop.said("status", 0).contains("solr.SerchHandler"));
     let readme = shop.commit("readme", BAD);
-    shop.run("sync").expect(9);
+    shop.run("sync").expect(3);
+    shop.run(&format!("sync --revision {readme}")).expect(9);
     assert_eq!(shop.verdict(&readme), "failed");
 
     let shop = Shop::new("[health]\non_failure = 'stop'\n");

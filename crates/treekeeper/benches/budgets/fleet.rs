@@ -1,4 +1,5 @@
-//! One daemon for 100 clusters, beside the same daemon for one: the time of a push, its fetches, and memory.
+//! One daemon for 100 clusters, beside the same daemon for one: the time of a push, its fetches, and memory;
+//! and the same clusters in three stages with health checks.
 
 use std::fs;
 use std::thread::sleep;
@@ -16,6 +17,10 @@ use crate::{Options, process};
 const CLUSTERS: usize = 100;
 const ZNODES: usize = 1_000;
 
+/// Stages in which a commit passes with its first health check, so that all of their time is treekeeper's own.
+const STAGES: &str = "[health]\nrun = ['true']\nperiod = '0s'\n\
+                      [[stage]]\nname = 's0'\n[[stage]]\nname = 's1'\n[[stage]]\nname = 's2'\n";
+
 /// Pushes that are not measured: the server compiles its code in them.
 const WARM_UP: usize = 3;
 
@@ -28,7 +33,8 @@ struct Run {
 
 /// Measures both daemons.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
-    let [many, one] = [CLUSTERS, 1].map(|clusters| run(clusters, options.runs, zookeeper));
+    let runs = [(CLUSTERS, ""), (1, ""), (CLUSTERS, STAGES)];
+    let [many, one, staged] = runs.map(|fleet| run(fleet, options.runs, zookeeper));
     let work = format!("a push to {CLUSTERS} clusters of {ZNODES} znodes");
     let ratio = many.push.median() / one.push.median();
     report.add(
@@ -37,6 +43,13 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         format!("to one: {}", one.push.ms()),
         ratio,
         Budget::AtMost(10.0),
+    );
+    report.add(
+        "the same in three stages with health checks, for each stage",
+        format!("all three: {}", staged.push.ms()),
+        format!("without: {}", many.push.ms()),
+        staged.push.median() / 3.0 / many.push.median(),
+        Budget::AtMost(3.0),
     );
     report.add(
         "fetches for each of these pushes",
@@ -55,10 +68,12 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     );
 }
 
-fn run(clusters: usize, pushes: usize, zookeeper: &ZooKeeper) -> Run {
-    let names: Vec<String> = (0..clusters).map(|index| format!("c{index}")).collect();
+fn run((clusters, stages): (usize, &str), pushes: usize, zookeeper: &ZooKeeper) -> Run {
+    let names: Vec<String> = (0..clusters)
+        .map(|index| format!("s{}-{index}", index % 3))
+        .collect();
     let fleet = Fleet::on(names.iter().map(|name| (&name[..], zookeeper.chroot())));
-    fleet.configure("");
+    fleet.configure(stages);
     let commit = |value: usize| {
         let nodes: String = (1..ZNODES)
             .map(|node| format!("  /service-{node}\n    port = {node}\n    owner = 'team'\n"))
@@ -83,7 +98,8 @@ fn run(clusters: usize, pushes: usize, zookeeper: &ZooKeeper) -> Run {
     let send =
         |head: &str, body| http::exchange(&address, &format!("{head}\r\nHost: localhost"), body).unwrap();
     wait("all clusters", || {
-        send("GET /api/v1/fleet HTTP/1.1", "").contains("Up to date")
+        let fleet = send("GET /api/v1/fleet HTTP/1.1", "");
+        fleet.matches("Up to date").count() >= stages.matches("[[stage]]").count().max(1)
     });
     let push = |value| {
         let commit = commit(value);

@@ -122,8 +122,14 @@ pub fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
         .block_on(Session::open(&session_options(connect)))
         .expect("a session");
     let commitment = runtime.block_on(first_commitment(&session, desired));
-    let (seconds, (answer, _)) =
-        timed(|| runtime.block_on(zk::commit(&session, &commitment, &CancellationToken::new())));
+    let (seconds, (answer, _)) = timed(|| {
+        runtime.block_on(zk::commit(
+            &session,
+            &commitment,
+            session.connection(),
+            &CancellationToken::new(),
+        ))
+    });
     assert!(matches!(answer, CommitAnswer::Applied { .. }), "{answer:?}");
     runtime.block_on(session.close());
     seconds

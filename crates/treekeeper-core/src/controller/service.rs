@@ -59,6 +59,11 @@ pub trait Service: Clone {
     async fn connect_to(&self, cluster: &str) -> Result<Self::Link, Problem>;
     /// Returns both ends of a stream of log lines.
     fn updates() -> (Self::Updates, impl Stream<Item = Event> + Unpin);
+
+    /// Returns updates without a reader: an operation waits for a reader that exists and does not read.
+    fn unread_updates() -> Self::Updates {
+        Self::updates().0
+    }
     /// Sleeps, and shows that as the progress `name`.
     async fn show_wait(&self, updates: &Self::Updates, name: &'static str, span: Duration);
 

@@ -132,7 +132,8 @@ async fn take(
             .await?
             .map_or(Taken::Queued, Taken::Done));
     }
-    let (updates, cancel) = (&engine::updates().0, &CancellationToken::new());
+    let (updates, _) = engine::updates();
+    let (updates, cancel) = (&updates, &CancellationToken::new());
     let Performed {
         conclusion, problem, ..
     } = Box::pin(service.perform(

@@ -246,7 +246,7 @@ impl<P: Process> Observer<P> {
         }
         let mut run = Run {
             link,
-            updates: &P::Service::updates().0,
+            updates: &P::Service::unread_updates(),
             cancel: ended,
         };
         let receipt = self

@@ -68,7 +68,7 @@ impl<'a, S: Service> Watch<'a, S> {
         if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
             return self.judge(link, seen).await;
         }
-        let (updates, _) = S::updates();
+        let updates = S::unread_updates();
         let steps = Steps {
             service: self.service,
             session,
@@ -198,7 +198,7 @@ impl<'a, S: Service> Watch<'a, S> {
         let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
         let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
         let task = Task::Compare(deployed, Some(subtree).filter(|it| !it.is_root()));
-        let (updates, cancel) = (&S::updates().0, self.cancel);
+        let (updates, cancel) = (&S::unread_updates(), self.cancel);
         let receipt = Box::pin(self.service.drive(
             task,
             &mut Run {

@@ -124,7 +124,7 @@ impl<S: Service> Watch<'_, S> {
         };
         let mut run = Run {
             link: &mut link,
-            updates: &S::updates().0,
+            updates: &S::unread_updates(),
             cancel: self.cancel,
         };
         let mut receipt = self

@@ -203,14 +203,15 @@ impl Operation {
     }
 
     /// Returns what is likely to be observed, for operations that take no lock: a plan that is applied is
-    /// made from what was read while the lock was held. Nothing where the tree is remembered.
+    /// made from what was read while the lock was held. Nothing where the tree is remembered, or
+    /// only a subtree is compared.
     pub(super) fn prefetch_scope(&self) -> Scope {
         let state = self
             .cluster
             .state
             .state()
             .filter(|_| !self.takes_lock() && self.memory.is_none());
-        let state = state.filter(|state| !state.ignores);
+        let state = state.filter(|state| !state.ignores && self.options.within.is_none());
         let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         Scope::of_roots(roots.map(String::as_str))
     }

@@ -407,13 +407,17 @@ impl Driver<'_> {
             Some(prefetch) => prefetch.finish().await,
             None => None,
         };
-        // What was prefetched is read again where it is only a part of what is needed: a mount became a root.
+        // What was prefetched is read again where it overlaps with what is needed: a mount became a root, or the reverse.
         let is_part = |known: &Scope| {
             let mut needed = scope
                 .subtrees
                 .iter()
                 .filter(|path| !known.subtrees.contains(path));
-            !known.nodes.is_empty() && needed.any(|path| known.subtrees.iter().any(|it| it.is_within(path)))
+            needed.any(|path| {
+                let overlaps =
+                    |it: &ZnodePath| path.is_within(it) || (!known.nodes.is_empty() && it.is_within(path));
+                known.subtrees.iter().any(overlaps)
+            })
         };
         let read = read.filter(|(known, _)| !is_part(known));
         let (known, tree) = read.unwrap_or_else(|| (Scope::default(), Tree::new(LiveNode::unread())));

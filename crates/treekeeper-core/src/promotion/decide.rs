@@ -209,7 +209,15 @@ impl<'a> Judge<'a> {
                 && self.needs(member, commit)
                 && self.gate(member, commit).is_some_and(is_lasting)
         };
-        if self.facts.has_passed(self.index, commit) || self.members().any(is_stuck) {
+        // The next commit may be the one that captures what somebody has changed by hand.
+        let is_edited = |member: &Member| {
+            let watched = member
+                .verdict(commit)
+                .filter(|it| it.state == VerdictState::Watching);
+            watched.is_some_and(|it| it.differs.is_some())
+        };
+        if self.facts.has_passed(self.index, commit) || self.members().any(|it| is_stuck(it) || is_edited(it))
+        {
             return None;
         }
         let deployed = self

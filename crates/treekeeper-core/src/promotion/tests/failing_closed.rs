@@ -172,7 +172,9 @@ fn after_a_claim(tip: char, dev: &str) -> Facts {
 #[test]
 fn a_claim_holds_the_turn_of_an_unreachable_cluster_until_its_health_period_is_over() {
     let mut facts = after_a_claim('2', "1+ 2+");
-    assert_snapshot!(aims(&facts, 0), @"prod-1: 2; prod-2: 2, but the stage deploys to 1 at a time, and other clusters are first");
+    // Without the ledger of prod-1, the stage keeps commit 1 until its timeout.
+    assert_eq!(aims(&facts, 0), "prod-1: 1");
+    assert_snapshot!(aims(&facts, 900), @"prod-1: 2; prod-2: 2, but the stage deploys to 1 at a time, and other clusters are first");
     facts.members[1].unreachable = None;
     *own(&mut facts, 1) = ledger("1+ 2+");
     assert_eq!(aims(&facts, 0), "prod-2: 2");

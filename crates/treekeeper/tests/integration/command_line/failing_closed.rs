@@ -94,9 +94,9 @@ fn a_failure_survives_a_restart_without_its_cluster() {
     });
     drop(scene.daemon);
     scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
-    scene
-        .fleet
-        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
+    scene.fleet.configure(&format!(
+        "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"
+    ));
     let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
     assert!(refused.contains("it failed in prod-1"), "{refused}");
 }
@@ -115,8 +115,10 @@ fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
     scene
         .fleet
         .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
-    let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
-    assert!(refused.contains("deploys to 1 at a time"), "{refused}");
+    wait("the stage's timeout", || {
+        let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
+        refused.contains("deploys to 1 at a time")
+    });
     let fix = scene
         .fleet
         .repository
@@ -174,6 +176,32 @@ fn a_commit_that_was_fixed_by_hand_does_not_pass_until_the_fix_is_committed() {
     scene.wait_for_event("verdict-overdue", &bad);
     assert_eq!(scene.value("prod-1"), "first");
     scene.fleet.wait_for("prod-1", &scene.push("by hand"), "passed");
+}
+
+#[test]
+fn the_commit_of_a_manual_fix_does_not_wait_for_the_timeout() {
+    let scene = Scene::new(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", ONE_BY_ONE);
+    scene.push("bad-dev");
+    wait("the deployment", || scene.value("dev-1") == "bad-dev");
+    scene.fleet.clusters["dev-1"].1.set("/app", br#"{"v":"by hand"}"#);
+    scene.wait_until_shown("status --cluster dev-1", "another client has changed /app");
+    scene.fleet.wait_for("prod-1", &scene.push("by hand"), "passed");
+}
+
+#[test]
+fn a_commit_of_several_znodes_deep_below_a_root_passes() {
+    let fleet = Fleet::new(&["dev-1"]);
+    fleet.configure(&format!(
+        "[health]\nrun = ['true']\nevery = '200ms'\nperiod = '1s'\n{DEV}"
+    ));
+    for value in 1..=2 {
+        let tree = format!("/app\n  /deep\n    /a\n      v = {value}\n    /b\n      v = {value}\n");
+        let commit = fleet.repository.commit(&[("app.zk", &tree)]);
+        fleet
+            .run("sync --wait --wait-timeout 60s --cluster dev-1")
+            .expect(0);
+        assert_eq!(fleet.version("dev-1"), commit);
+    }
 }
 
 #[test]

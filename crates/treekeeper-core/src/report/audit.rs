@@ -224,6 +224,9 @@ impl AuditEntry {
 }
 
 impl AuditReport {
+    /// The hint for an id that the log does not have.
+    pub const HINT: &str = "`treekeeper audit` lists the last 1,000";
+
     /// Returns the sentence about entries that cannot be read, if there are any.
     pub fn fault(&self) -> Option<String> {
         (self.unreadable > 0).then(|| {

@@ -92,7 +92,7 @@ pub async fn action(session: &impl ClusterClient, id: &str) -> Result<AuditEntry
     settled(session, Some(id)).await?.entries.pop().ok_or_else(|| {
         Problem::absent(format!("the audit log has no action {}", printable(id)))
             .with_code(Code::NO_NODE)
-            .with_hint("`treekeeper audit` lists the last 1,000")
+            .with_hint(AuditReport::HINT)
     })
 }
 

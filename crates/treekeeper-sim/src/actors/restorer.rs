@@ -67,7 +67,13 @@ async fn restore_between_batches(scene: &Rc<Scene>) {
             }
             _ => past = None,
         }
-        world.sleep(if past.is_some() { MILLISECOND } else { 5 * MILLISECOND }).await;
+        world
+            .sleep(if past.is_some() {
+                MILLISECOND
+            } else {
+                5 * MILLISECOND
+            })
+            .await;
     }
 }
 

@@ -94,9 +94,9 @@ fn a_failure_survives_a_restart_without_its_cluster() {
     });
     drop(scene.daemon);
     scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
-    scene.fleet.configure(&format!(
-        "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"
-    ));
+    scene
+        .fleet
+        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
     let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
     assert!(refused.contains("it failed in prod-1"), "{refused}");
 }
@@ -112,9 +112,9 @@ fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
     wait("the deployment", || scene.value("prod-1") == "bad-prod");
     drop(scene.daemon);
     scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
-    scene
-        .fleet
-        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
+    scene.fleet.configure(&format!(
+        "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"
+    ));
     wait("the stage's timeout", || {
         let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
         refused.contains("deploys to 1 at a time")

@@ -19,8 +19,8 @@ pub mod http;
 pub mod notifier;
 mod program;
 pub mod progress;
-#[cfg(feature = "serve")]
 pub mod runtime;
+#[cfg(feature = "serve")]
 pub mod server;
 #[cfg(any(feature = "agent", feature = "serve"))]
 pub mod service_manager;

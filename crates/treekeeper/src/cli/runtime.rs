@@ -38,6 +38,7 @@ pub fn block_on<T>(work: impl AsyncFnOnce(CancellationToken) -> Result<T, Proble
 ///
 /// # Errors
 /// The system provides no threads; the errors of `work`.
+#[cfg(any(feature = "agent", feature = "serve"))]
 pub fn block_on_to_the_end<T>(
     work: impl AsyncFnOnce(CancellationToken) -> Result<T, Problem>,
 ) -> Result<T, Problem> {

@@ -268,7 +268,11 @@ fn converged(report: &ClusterStatus) -> usize {
 fn road(report: &ClusterStatus) -> [Stage; 4] {
     let or_none = |commit: &Option<String>| commit.as_deref().map(short_version).unwrap_or_default();
     let at = |time: &Option<String>| time.clone().unwrap_or_default();
-    let (target, commit) = (or_none(&report.target), or_none(&report.commit));
+    let newest = report
+        .held_back
+        .last()
+        .map(|it| short_version(it.commit.as_str()));
+    let (target, commit) = (newest.unwrap_or(or_none(&report.target)), or_none(&report.commit));
     let is_deployed = report.commit.is_some() && (target == commit || report.behind == Some(0));
     let planned = match report.state {
         Condition::Blocked | Condition::Stalled => (BAD, "blocked"),

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use treekeeper_testkit::http;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fleet::Fleet;
@@ -263,6 +264,21 @@ fn a_revert_and_the_fix_of_an_invalid_commit_do_not_wait_for_the_soak() {
     scene.wait_for_event("deployment-failed", &invalid);
     scene.wait_until_shown("status --cluster dev-1", "\nstate     blocked");
     scene.fleet.wait_for("prod-1", &scene.push("fix"), "passed");
+}
+
+#[test]
+fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
+    let scene = Scene::new(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
+    scene.push("bad-dev");
+    wait("the deployment", || scene.value("dev-1") == "bad-dev");
+    let newest = scene.push("next");
+    wait("the overview", || {
+        let head = "GET /clusters/dev-1/ HTTP/1.1\r\nHost: localhost";
+        let page = http::exchange(&scene.address, head, "").expect("an answer");
+        let after = page.split_once("newest commit").unwrap_or_default().1;
+        let git = after.split_once("held back by its stage").unwrap_or_default().0;
+        git.contains(&newest[..12])
+    });
 }
 
 #[test]

@@ -37,18 +37,31 @@ impl Ledger {
         }
     }
 
-    /// Fails a commit that an application refused, if it is a new deployment that is still watched.
+    /// Fails a commit that an application refused, if it still has to prove itself.
     ///
     /// `on_failure` is the configured response, if there is one.
     pub fn refuse(&mut self, commit: &Revision, reason: &str, on_failure: Option<OnFailure>) {
-        let is_new = |it: &&mut Verdict| it.commit == *commit && !it.watch.only_reports;
-        if let Some(verdict) = self.watched().filter(is_new) {
+        let is_it = self.is_on_trial() && self.current.as_ref() == Some(commit);
+        if let Some(verdict) = self.watched().filter(|_| is_it) {
+            let on_failure = verdict
+                .watch
+                .only_reports
+                .then_some(OnFailure::Report)
+                .or(on_failure);
             (verdict.state, verdict.reason, verdict.owed) =
                 (VerdictState::Failed, Some(shortened(reason)), None);
             verdict.watch.responses = (on_failure != Some(OnFailure::Report)).then_some(0);
             verdict.watch.refusal =
                 Some(on_failure.map_or(RefusalResponse::Default, |_| RefusalResponse::Configured));
         }
+    }
+
+    /// Returns whether the cluster's commit is watched and was written while the ledger existed: by a sync, or by a
+    /// rollback to a commit that had not passed.
+    pub fn is_on_trial(&self) -> bool {
+        self.current_verdict().is_some_and(|it| {
+            it.is_new_deployment() || (it.state == VerdictState::Watching && self.baseline != self.current)
+        })
     }
 
     /// Returns the newest earlier commit that needed no reload, or whose reload has succeeded.

@@ -17,7 +17,7 @@ use crate::model::cluster::ClusterReading;
 use crate::model::follow_up::{CLAIM_PATH, FollowUps, Owed, Step, StepResult};
 use crate::model::history::Kind;
 use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
-use crate::promotion::{Ledger, Verdict};
+use crate::promotion::Ledger;
 use crate::report::problem::Problem;
 
 pub use results::{commit_of, drop_owed};
@@ -112,7 +112,7 @@ impl<S: Service> Steps<'_, S> {
                 return Ok(without_attempt(&ledger, &stored, receipt));
             };
             // The commit's own reload may have seen a hand edit, which this heal has reverted.
-            let is_watched = ledger.current_verdict().is_some_and(Verdict::is_new_deployment);
+            let is_watched = ledger.is_on_trial();
             let owed = &Owed {
                 deploys: owed.deploys || (is_watched && matches!(owed.kind, Kind::Heal | Kind::Repair)),
                 ..owed.clone()

@@ -187,7 +187,7 @@ impl<'a, S: Service> Watch<'a, S> {
         verdict: &Verdict,
     ) -> Result<Vec<String>, Problem> {
         let proves_nothing = self.rules.required().is_zero() && !self.settings.is_in_stage;
-        if proves_nothing || !verdict.is_new_deployment() || seen.hosts != HostsState::Converged {
+        if proves_nothing || !seen.ledger.is_on_trial() || seen.hosts != HostsState::Converged {
             return Ok(Vec::new());
         }
         let written = self.service.written(&verdict.commit, seen.ledger.last_good());

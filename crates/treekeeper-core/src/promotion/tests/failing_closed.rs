@@ -200,3 +200,18 @@ fn a_claim_also_holds_back_a_newer_commit_unless_its_tree_is_known_to_differ() {
         ['1', '2', '3'].map(commit)
     );
 }
+
+#[test]
+fn a_refusal_fails_the_target_of_a_rollback_that_had_not_passed_and_only_reports_it() {
+    let mut unproven = ledger("1+ 2 3! 2<");
+    unproven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
+    let verdict = unproven.current_verdict().unwrap();
+    assert_eq!(
+        (verdict.state, verdict.is_responding()),
+        (VerdictState::Failed, false)
+    );
+
+    let mut proven = ledger("1+ 2+ 3! 2<");
+    proven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
+    assert_eq!(proven.current_verdict().unwrap().state, VerdictState::Passed);
+}

@@ -82,7 +82,6 @@ impl Scene {
         if self.daemons.are_there && self.world.below(4) > 0 {
             self.daemons.hooks.set(());
             self.world.count("daemon: hooks");
-            self.world.with_checker(|checker| checker.hooked());
         }
     }
 }

@@ -91,11 +91,9 @@ impl Checker {
         self.daemons[daemon.0].is_gone = true;
     }
 
-    /// Notes that every daemon learnt that the branch has moved.
-    pub fn hooked(&mut self) {
-        for daemon in &mut self.daemons {
-            daemon.hooked.get_or_insert(self.now);
-        }
+    /// Notes that a daemon has received a hook, which a paused one does only when it wakes up.
+    pub fn hooked(&mut self, daemon: DaemonId) {
+        self.daemons[daemon.0].hooked.get_or_insert(self.now);
     }
 
     /// Notes that a daemon begins to look at the newest commit.

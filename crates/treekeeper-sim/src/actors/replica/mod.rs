@@ -162,6 +162,7 @@ async fn listen(
         drop(hooks.take());
         source.map(Source::request);
         for (process, controls) in clusters.iter().filter(|_| source.is_none()) {
+            process.note_hook();
             if !(process.is_working() && scene.setting.bug == Some(Bug::HookForgotten)) {
                 controls.hooks.set(());
             }

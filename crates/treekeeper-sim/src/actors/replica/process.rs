@@ -81,6 +81,10 @@ impl Process {
         self.0.clock.clone()
     }
 
+    pub(super) fn note_hook(&self) {
+        self.0.world.with_checker(|checker| checker.hooked(self.0.id));
+    }
+
     pub(super) fn is_working(&self) -> bool {
         self.0.is_working.get()
     }

@@ -18,7 +18,7 @@ const AGE_MAX_MS: i64 = 10 * 60 * 1_000;
 pub const LOOK: &str = "look";
 /// The request to end the running operation. Its name says all, so that a leader need not read to obey.
 pub const ABORT: &str = "abort";
-/// What the names of actions begin with; their ids follow.
+/// The prefix of the name of an action, which its id follows.
 const ORDER: &str = "order-";
 
 /// A request that was read.

@@ -18,7 +18,7 @@ use crate::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
 /// What a plan is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlanKind {
-    /// What a sync would do, and what would refuse it.
+    /// The changes that a sync would make, and the gates that would refuse it.
     Pending,
     /// The run of a command, or its dry run.
     Run(Command),

@@ -7,7 +7,7 @@ use crate::report::status::Observations;
 
 use super::process::Process;
 
-/// What was published last.
+/// The most recently published status.
 pub(super) struct Board<P> {
     process: P,
     /// The facts behind the report, and how often the daemon has replaced them.

@@ -66,7 +66,7 @@ impl<P: Process> Daemon<P> {
         cancel: &CancelOf<P>,
     ) {
         if let Some(plan) = receipt.synced_plan() {
-            // What was deployed just now was read back.
+            // The sync has just read its changes back.
             self.note_deployed(plan);
             self.synced.clone_from(&receipt.revision);
             self.note_roots(receipt);

@@ -263,7 +263,7 @@ impl<P: Process> Daemon<P> {
             link.close().await;
             self.hear(Event::Disconnected);
         }
-        // What was read under other settings may mean something else.
+        // Data read under the old settings may have another meaning now.
         self.link = self.link.take().map(Link::remembering);
         (self.rules, self.service) = (new.service.rules(), new.service.remembering());
         self.following = Following::of(new.membership.as_ref());

@@ -33,7 +33,7 @@ pub struct Watched {
     pub ledger: Ledger,
     pub hosts: HostsState,
     pub is_stopped: bool,
-    /// What the live tree is compared with, unless a sync is incomplete.
+    /// The commit to compare the live tree with; `None` while a sync is incomplete.
     pub deployed: Option<Compared>,
     /// The time until the next step; `None` if only a change in the cluster calls for one.
     pub next: Option<Duration>,

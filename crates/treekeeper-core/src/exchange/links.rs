@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Exchange, Fault, Found, Read, Step, ZkReply, ZkRequest};
 use crate::model::links::{KnownZnodes, LinkError};
+use crate::model::secret::without_hashes;
 use crate::model::{Properties, ZnodePath, decode};
 
 /// The maximum number of znodes read by lookups that share their results.
@@ -75,7 +76,10 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
             return self.ask();
         };
         let properties = match found {
-            Some(Found::Data(data, _)) => Some(decode(&data).into_properties()),
+            Some(Found::Data(data, _)) => {
+                let masked = without_hashes(&path, &data);
+                Some(decode(masked.as_deref().unwrap_or(&data)).into_properties())
+            }
             // Every server has a root, and so has every existing chroot.
             Some(Found::Absent) if path.is_root() => return Step::End(Err(Fault::NoChroot)),
             Some(Found::Absent) => None,

@@ -24,7 +24,7 @@ const INDEX_SCHEMA: u32 = 1;
 /// The first line of a data part of format 1, whose own ACL is the saved one.
 const FORMAT_1: &[u8] = b"backup\n";
 /// The first line of a data part of format 2. A line with the SHA-256 of the rest and one with the saved ACL follow.
-const FORMAT_2: &[u8] = b"backup 2\n";
+pub const FORMAT_2: &[u8] = b"backup 2\n";
 const INDEX_SUFFIX: &str = "-index";
 const PENDING_SUFFIX: &str = "-pending";
 /// The largest part that fits into a request; only the index entry of a huge name is larger.

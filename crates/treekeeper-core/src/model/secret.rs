@@ -20,7 +20,7 @@ mod tests;
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub use masked::{first_secret, has_secrets, mask_tree, masked_data};
+pub use masked::{first_secret, has_secrets, mask_tree, masked_data, without_hashes};
 pub use names::{holds_secrets, looks_secret};
 pub use neighbors::Neighbors;
 pub use settings::SecretNames;

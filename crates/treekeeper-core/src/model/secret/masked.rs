@@ -4,6 +4,8 @@ use super::{
     MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };
+use crate::model::acl::Acl;
+use crate::model::backup::{DataPart, FORMAT_2, is_backup};
 use crate::model::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath, decode, encode};
 
 /// Masks the secrets in the data of every znode. The `extra` names are secret too, and decrypted data are masked
@@ -35,6 +37,21 @@ pub fn mask_tree(tree: &mut LiveTree, extra: &SecretNames, decrypted: &SecretPat
     for (id, data) in masked {
         tree.content_mut(id).data = data.into();
     }
+}
+
+/// Returns a znode's data for display if it is a part of a backup whose saved ACL may have the hash of a digest. The ACL is
+/// masked, and so is the checksum, against which a password could be guessed as well.
+pub fn without_hashes(path: &ZnodePath, data: &[u8]) -> Option<Vec<u8>> {
+    if !data.starts_with(FORMAT_2) || !is_backup(path) {
+        return None;
+    }
+    let bytes = match DataPart::parse(data) {
+        Some(part) if !part.acl.as_ref().is_some_and(Acl::has_hashes) => return None,
+        Some(part) => part.bytes,
+        // In a damaged part, the ACL can be anywhere.
+        None => &[],
+    };
+    Some([FORMAT_2, MASK.as_bytes(), b"\n", bytes].concat())
 }
 
 /// Returns the data of a znode with the secrets in them masked.

@@ -1,6 +1,7 @@
 //! Reads the live tree: subtrees, properties and link targets.
 //!
-//! Secrets are masked only on request, because these functions return the actual data.
+//! Secrets are masked only on request, because these functions return the actual data. The exception is the
+//! hash of a digest in a backup, which is never shown.
 
 pub mod blame;
 pub(super) mod blame_input;
@@ -12,8 +13,9 @@ pub(super) mod znode_comparison;
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
 use treekeeper_core::model::SecretPaths;
+use treekeeper_core::model::backup::FORMAT_2;
 use treekeeper_core::model::links::{self, LinkError};
-use treekeeper_core::model::secret::{SecretNames, has_secrets, mask_tree};
+use treekeeper_core::model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_core::operation::Scope;
 use treekeeper_core::report::acl_rules::ExportedRules;
@@ -36,7 +38,14 @@ impl Subtree {
     /// # Errors
     /// Fails if the znode does not exist, on NoAuth for the znode itself, or if the session is lost.
     pub async fn read(session: &Session, path: &ZnodePath) -> Result<Subtree, Problem> {
-        let tree = zk::observe_permitted(session, path).await?;
+        let mut tree = zk::observe_permitted(session, path).await?;
+        let masked = |id| Some((id, without_hashes(&tree.path(id), &tree.content(id).data)?));
+        let parts = tree
+            .walk()
+            .filter(|id| tree.content(*id).data.starts_with(FORMAT_2));
+        for (id, data) in parts.filter_map(masked).collect::<Vec<_>>() {
+            tree.content_mut(id).data = data.into();
+        }
         let is_there = tree
             .find(path)
             .is_some_and(|node| !tree.content(node).is_unread());
@@ -220,7 +229,7 @@ pub async fn data(session: &Session, path: &str) -> Result<SharedBytes, Problem>
     let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
     let node = tree.find(&path).map(|id| tree.content(id));
     match node.filter(|node| !node.is_unread()) {
-        Some(node) => Ok(node.data.clone()),
+        Some(node) => Ok(without_hashes(&path, &node.data).map_or_else(|| node.data.clone(), Into::into)),
         None => Err(ZkError::NoNode(path.as_str().to_owned()).into()),
     }
 }

@@ -71,6 +71,43 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
 }
 
 #[test]
+fn no_command_prints_the_hash_in_a_saved_acl() {
+    let secured = Secured::new("");
+    commit(&secured, 1);
+    secured.run("sync", 0);
+    secured.keeper.create("/a/theirs", b"by-hand");
+    secured.open("/a/theirs", Permissions::READ);
+    secured.run("sync --repair", 0);
+    let names = secured.keeper.children("/treekeeper/backups");
+    let name = names.iter().find(|it| !it.ends_with("index")).unwrap();
+    let copy = format!("/treekeeper/backups/{name}");
+    let (stored, id) = (secured.keeper.text(&copy), digest("keeper"));
+    let (hash, checksum) = (&id["keeper:".len()..], stored.lines().nth(1).unwrap());
+    assert!(stored.contains(hash), "{stored}");
+    let commands = [
+        "tree /treekeeper".to_owned(),
+        "tree --all --json".to_owned(),
+        "export --all".to_owned(),
+        format!("get {copy}"),
+        format!("get {copy} string_value"),
+        format!("get --raw {copy}"),
+    ];
+    for is_damaged in [false, true] {
+        for command in &commands {
+            let words: Vec<_> = command.split(' ').collect();
+            let shown = secured.scene.treekeeper.run(&words).expect(0).stdout;
+            assert!(shown.contains("backup 2"), "{command}: {shown}");
+            assert!(
+                !shown.contains(hash) && !shown.contains(checksum),
+                "{command}: {shown}"
+            );
+            assert_eq!(shown.contains("by-hand"), !is_damaged, "{command}: {shown}");
+        }
+        secured.keeper.set(&copy, format!("{stored}!").as_bytes());
+    }
+}
+
+#[test]
 fn a_changed_acl_of_a_copy_is_not_restored() {
     let secured = Secured::new("");
     commit(&secured, 1);

@@ -160,7 +160,7 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
 /// Returns the message for a host that was drained, or put back into service if `end`.
 pub fn drained(host: &str, end: bool, changed: bool) -> String {
     let said = match (end, changed) {
-        (false, true) => "is drained: with gate = \"seen\" or \"listed\", syncs do not wait for it",
+        (false, true) => "is drained: nothing waits for it while it is offline",
         (false, false) => "is already drained",
         (true, true) => "is back in service",
         (true, false) => "is already in service",

@@ -53,7 +53,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
       host web-2 is missing since TIME
     hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily; `treekeeper sync --force` continues without them
     ");
-    assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @r#"Host web-1 is drained: with gate = "seen" or "listed", syncs do not wait for it."#);
+    assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: nothing waits for it while it is offline.");
     assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
     assert_snapshot!(scene.printed(&["hosts"]), @"
     No host is online.

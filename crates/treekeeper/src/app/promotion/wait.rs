@@ -123,11 +123,14 @@ impl Wait {
                         Code::OUTCOME_UNKNOWN,
                         format!("{after}: {}", verdict.sentence()),
                     ),
-                    Ok(_) => failed(
-                        Exit::NotConverged,
-                        Code::NOT_CONVERGED,
-                        format!("{after}: the hosts have not converged on {commit:.12}"),
-                    ),
+                    Ok(_) => {
+                        let text = format!("{after}: the hosts have not converged on {commit:.12}");
+                        let mut ended = failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
+                        ended.lines.push(Line::Hint(
+                            "`treekeeper hosts` shows which hosts are behind or missing".to_owned(),
+                        ));
+                        ended
+                    }
                     Err(problem) => failed(
                         Exit::Unknown,
                         Code::OUTCOME_UNKNOWN,

@@ -2,13 +2,14 @@
 //! which stores the health verdict of each commit. It also records invalid commits and lifted failures in the ledger.
 
 use super::connection::ClusterClient;
+use super::service::ServiceRules;
 use super::store::ledger;
 use crate::code::Code;
 use crate::gate::Withheld;
 use crate::model::remedy::LiftBlocker;
 use crate::model::{Intent, Revision, printable};
 use crate::operation::{Mode, Outcome, Receipt, Timestamp};
-use crate::promotion::{Facts, Ledger, StageRecord, SyncTarget, VerdictState};
+use crate::promotion::{Facts, Ledger, SyncTarget, VerdictState};
 use crate::report::ending::Ending;
 use crate::report::problem::Problem;
 
@@ -17,7 +18,7 @@ use super::request::SyncRequest;
 /// Adds the gates of a watched cluster's verdicts to a request.
 ///
 /// Before a deployment the ledger is also stored, so that it records both the commit that is about to be replaced and
-/// the commit that the stage has admitted.
+/// the commit that the stage has admitted. A host's failure is recorded before a sync can lift the stop that reports it.
 ///
 /// # Errors
 /// Fails if the ledger cannot be read or written. A rollback ignores that error, because it must never be prevented.
@@ -25,14 +26,21 @@ pub async fn add_verdict_gates(
     session: &impl ClusterClient,
     request: &mut SyncRequest,
     mode: Mode,
-    stage: Option<&StageRecord>,
+    rules: &ServiceRules,
 ) -> Result<(), Problem> {
+    let (stage, Some(watch)) = (rules.stage.as_ref(), &rules.watch) else {
+        return Ok(());
+    };
+    let may_lift_stop = request.grants.force || request.intent == Intent::Rollback;
     let admitted = request.revision.as_deref().and_then(Revision::parse);
     let admitted = admitted.filter(|_| request.admission.withheld.is_empty());
-    let admit = |ledger: &mut Ledger, _: &_| {
-        stage
-            .into_iter()
-            .for_each(|stage| ledger.admit(stage, admitted.as_ref()))
+    let admit = |ledger: &mut Ledger, cluster: &_| {
+        if may_lift_stop {
+            ledger.note_failed_hosts(cluster, (&rules.hosts, watch), session.time());
+        }
+        if let Some(stage) = stage {
+            ledger.admit(stage, admitted.as_ref());
+        }
     };
     let read = match mode {
         Mode::Apply => ledger::update(session, admit).await,

@@ -199,10 +199,7 @@ async fn admit_by_cluster(
     if let Some(stored) = stored {
         admission::without_stage(session, request, mode, (stored, rules.section.as_deref())).await?;
     }
-    if rules.watch.is_some() {
-        admission::add_verdict_gates(session, request, mode, rules.stage.as_ref()).await?;
-    }
-    Ok(())
+    admission::add_verdict_gates(session, request, mode, rules).await
 }
 
 async fn admit_by_stage<S: Service>(

@@ -142,6 +142,9 @@ pub(super) struct Progress {
     pub checked_at: Option<Timestamp>,
     /// Whether the last check was healthy with converged hosts, so that the time since then counts.
     pub is_counting: bool,
+    /// Whether the hosts have converged and no recent check has seen that. Only [`Ledger::observe`] sets it.
+    #[serde(skip)]
+    pub awaits_check: bool,
     /// Whether the health period is over, even if the soak is not.
     pub is_settled: bool,
     /// Whether the commit has the same tree as a commit that had passed.

@@ -17,6 +17,7 @@ mod records;
 mod rejection;
 mod trees;
 mod turns;
+mod unwatched;
 mod view;
 mod wait;
 mod watch;

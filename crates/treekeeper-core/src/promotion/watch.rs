@@ -331,11 +331,14 @@ impl Verdict {
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 format!("{commit:.12} is unhealthy: {reason}")
             }
-            (VerdictState::Watching, ..) if self.watch.is_counting => {
-                format!("{commit:.12} is healthy, with {} to go", self.time_left())
-            }
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {
                 format!("{commit:.12} has not been checked yet")
+            }
+            (VerdictState::Watching, ..) if self.watch.awaits_check => {
+                format!("{commit:.12} is waiting for its next health check")
+            }
+            (VerdictState::Watching, ..) if self.watch.is_counting => {
+                format!("{commit:.12} is healthy, with {} to go", self.time_left())
             }
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
         };

@@ -380,8 +380,11 @@ pub(super) async fn members(
 async fn standing(cluster: &Settings) -> Result<ClusterHealth, Problem> {
     let session = Session::open(&with_short_connect_timeout(cluster.connection()?.for_reading())).await?;
     let read = async {
-        let (ledger, reading) = if cluster.health()?.is_some() {
-            ledger::read(&session).await?
+        let hosts = host_rules(&cluster.config.hosts)?;
+        let (ledger, reading) = if let Some(check) = cluster.health()? {
+            let (mut ledger, reading) = ledger::read(&session).await?;
+            ledger.observe(&reading, (&hosts, &check.rules), Timestamp::now());
+            (ledger, reading)
         } else {
             let reading = zk::read_cluster(&session, treekeeper_core::operation::Depth::Permitted).await?;
             (
@@ -393,7 +396,7 @@ async fn standing(cluster: &Settings) -> Result<ClusterHealth, Problem> {
             )
         };
         let now = Timestamp::now();
-        let mut standing = ClusterHealth::of(&reading, ledger, &host_rules(&cluster.config.hosts)?, now);
+        let mut standing = ClusterHealth::of(&reading, ledger, &hosts, now);
         let pauses = pause::pauses(&session).await?;
         let is_paused = pauses.syncing_until(now).is_some();
         standing.stops = pauses.stops.into();

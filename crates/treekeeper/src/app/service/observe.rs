@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::Service;
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::{Revision, utc};
 use treekeeper_core::operation::{Mode, Timestamp};
@@ -85,10 +86,9 @@ impl ClusterService {
         session: &Session,
         known: &mut Observations,
     ) -> Result<ReadingReport, Problem> {
-        let stored = if self.health()?.is_some() {
-            Some(Stored::read(session).await)
-        } else {
-            None
+        let stored = match self.health()? {
+            Some(check) => Some((Stored::read(session).await, check.rules)),
+            None => None,
         };
         let (mut cluster, contenders) = status::look(session, self.lock).await?;
         known.pauses = status::pauses(session).await?;
@@ -99,9 +99,12 @@ impl ClusterService {
             .with_pauses(known.pauses.clone())
             .with_follow_ups(&status::follow_ups(session).await?)
             .with_files(self.meaning().as_ref());
-        if let Some(stored) = stored {
+        if let Some((stored, watch)) = stored {
             match async { stored?.followed(session, &cluster).await }.await {
-                Ok(ledger) => reading = reading.with_ledger(Some(ledger.into())),
+                Ok(mut ledger) => {
+                    ledger.observe(&cluster, (&self.rules().hosts, &watch), Timestamp::now());
+                    reading = reading.with_ledger(Some(ledger.into()));
+                }
                 Err(problem) => known.watch_failure = Some(problem.message().to_owned()),
             }
         }

@@ -175,8 +175,8 @@ fn a_rollback_leaves_an_operators_stop() {
     assert_eq!(fleet.json("one", "/treekeeper/state")["stop"]["reason"], "mine");
 }
 
-#[test]
-fn a_rollback_lifts_the_stop_of_an_agent_whose_deploy_failed() {
+/// Returns a cluster with a passed commit and an agent whose deploy fails without workers.
+fn with_agent(health: &str) -> (Fleet, String, Foreground) {
     let fleet = Fleet::new(&["one"]);
     let (run, path) = (fleet.treekeeper.home().join("run"), fleet.repository.path());
     let deploy = format!(
@@ -185,13 +185,69 @@ fn a_rollback_lifts_the_stop_of_an_agent_whose_deploy_failed() {
     );
     let agent =
         format!("[agent]\nhost = 'web-1'\nrun_directory = {run:?}\ndeploy = ['sh', '-c', {deploy:?}]\n");
-    configure(&fleet, &format!("[health]\non_failure = 'rollback'\n{agent}"));
+    configure(&fleet, &format!("[health]\n{health}\n{agent}"));
     let good = fleet.push(1);
     fleet.run("sync --wait").expect(0);
-    let _agent = Foreground::start_with_messages(&fleet.treekeeper, &["agent"]);
+    let agent = Foreground::start_with_messages(&fleet.treekeeper, &["agent"]);
     wait("the host", || {
         fleet.json("one", "/hosts/web-1")["version"] == good
     });
+    (fleet, good, agent)
+}
+
+#[test]
+fn a_failed_host_fails_the_commit_although_nothing_watches_it() {
+    let (fleet, good, _agent) = with_agent("");
+    let bad = fleet.push(0);
+    fleet.run("sync").expect(0);
+    wait("the stop", || fleet.version("one").is_null());
+    let status = fleet.run("status").stdout;
+    assert!(
+        status.contains(&format!("{bad:.12} failed: host web-1 reports")),
+        "{status}"
+    );
+    assert!(fleet.run("fleet --json").stdout.contains("host web-1 reports"));
+
+    fleet.run(&format!("rollback {good} --force")).expect(0);
+    assert_eq!(fleet.verdict("one", &bad)["state"], "failed");
+    fleet.run("unpin").expect(0);
+    for command in ["plan", "sync"] {
+        let output = fleet.run(command);
+        assert!(
+            (output.stdout + &output.stderr).contains("it failed here before"),
+            "{command}"
+        );
+    }
+    assert_eq!(fleet.version("one"), good);
+}
+
+#[test]
+fn a_verdict_that_nothing_watches_does_not_wait_for_converged_hosts() {
+    let (fleet, good) = passed("report");
+    let (session, at) = (&fleet.clusters["one"].1, |commit: &str| {
+        format!(r#"{{"version":"{commit}"}}"#)
+    });
+    session.create("/hosts/web-1", at(&good).as_bytes());
+    let next = fleet.push(2);
+    fleet.run("sync --wait --wait-timeout 1s").expect(4);
+    assert!(
+        fleet
+            .run("status")
+            .stdout
+            .contains("is waiting for hosts to converge")
+    );
+    session.set("/hosts/web-1", at(&next).as_bytes());
+    let status = fleet.run("status").stdout;
+    assert!(
+        status.contains("is waiting for its next health check"),
+        "{status}"
+    );
+    fleet.run("sync --wait").expect(0);
+}
+
+#[test]
+fn a_rollback_lifts_the_stop_of_an_agent_whose_deploy_failed() {
+    let (fleet, good, _agent) = with_agent("on_failure = 'rollback'");
     let _daemon = fleet.serve(&["--poll", "1s"]);
     let bad = fleet.push(0);
     wait("the rollback", || {

@@ -1,0 +1,50 @@
+//! The verdict as seen by commands that do not run the health watch. Without a daemon, the stored verdict is only as
+//! recent as the last `sync --wait`.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::ledger::Ledger;
+use super::watch::{HostsState, WatchRules};
+use crate::gate::HostRules;
+use crate::model::cluster::ClusterReading;
+
+/// How late a check may be before the last one no longer describes the present.
+const LATE_MAX: Duration = Duration::from_secs(60);
+
+impl Ledger {
+    /// Fails the watched commit if a host reports that its deploy has failed.
+    pub fn note_failed_hosts(
+        &mut self,
+        cluster: &ClusterReading,
+        (hosts, rules): (&HostRules, &WatchRules),
+        now: Timestamp,
+    ) {
+        if let failed @ HostsState::Failed(_) = self.hosts_state(cluster, hosts, now) {
+            self.note_hosts(&failed, rules);
+        }
+    }
+
+    /// Brings the watched verdict up to date with the hosts, for display. The result must not be stored.
+    pub fn observe(
+        &mut self,
+        cluster: &ClusterReading,
+        (hosts, rules): (&HostRules, &WatchRules),
+        now: Timestamp,
+    ) {
+        let state = self.hosts_state(cluster, hosts, now);
+        let Some(verdict) = self.watched() else {
+            return;
+        };
+        if state == HostsState::Converged {
+            let age = verdict.watch.checked_at.map(|at| now.duration_since(at));
+            let is_late = age.is_some_and(|age| age.unsigned_abs() > rules.every + LATE_MAX);
+            verdict.watch.awaits_check = is_late || !verdict.watch.is_counting;
+        } else {
+            // Only a watcher responds to the failure.
+            verdict.watch.only_reports |= state != HostsState::Converging;
+            self.note_hosts(&state, rules);
+        }
+    }
+}

@@ -183,7 +183,7 @@ fn unpinned(pin: &Pin, cluster: &ClusterReading) -> Vec<String> {
 /// Describes the consequences of removing a pin.
 fn after_unpin(cluster: &ClusterReading) -> String {
     if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
-        return "The cluster is still stopped; after `treekeeper resume` the next sync deploys the newest commit."
+        return "The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again."
             .to_owned();
     }
     match cluster.state.state().filter(|_| cluster.state.is_applying()) {
@@ -192,7 +192,7 @@ fn after_unpin(cluster: &ClusterReading) -> String {
              newest commit.",
             state.applying_commit()
         ),
-        None => "The next sync deploys the newest commit.".to_owned(),
+        None => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".to_owned(),
     }
 }
 

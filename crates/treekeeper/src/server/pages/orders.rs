@@ -119,7 +119,7 @@ pub(crate) const ACTION_FORMS: [ActionForm; 9] = [
         ("unpin", "/orders/unpin"),
         ActionKind::Unpin,
         "Unpin",
-        "Removes the pin, so that the next sync deploys the newest commit.",
+        "Removes the pin, so that syncs follow the branch again.",
     ),
     act(
         ("heal", "/orders/heal"),

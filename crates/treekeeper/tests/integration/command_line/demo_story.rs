@@ -139,7 +139,7 @@ fn the_whole_story() {
        ...
        $ treekeeper unpin
        Unpinned: it was pinned at 1831dd205000 by MACHINE since TIME.
-       The next sync deploys the newest commit.
+       Syncs follow the branch again; `treekeeper plan` shows what the next one does.
        $ treekeeper sync
        ...
        Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction.

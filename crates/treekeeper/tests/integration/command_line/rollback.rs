@@ -300,7 +300,7 @@ fn unpin_leads_forward_again() {
     let before = scene.freeze_tree();
     assert_snapshot!(scene.said(&["unpin"]), @"
     Unpinned: it was pinned at <first short> by MACHINE since TIME.
-    The next sync deploys the newest commit.
+    Syncs follow the branch again; `treekeeper plan` shows what the next one does.
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_eq!(scene.session.json("/treekeeper/state")["pinned"], json!(null));
@@ -318,7 +318,7 @@ fn unpin_leads_forward_again() {
     scene.said(&["stop"]);
     assert_snapshot!(scene.said(&["unpin"]), @"
     Unpinned: it was pinned at <first short> by MACHINE since TIME.
-    The cluster is still stopped; after `treekeeper resume` the next sync deploys the newest commit.
+    The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again.
     ");
     assert_eq!(scene.session.text("/hosts"), r#"{"version":null}"#);
 }

@@ -109,6 +109,10 @@ impl HostsState {
             .filter(|_| cluster.is_stopped_by_failure_of(&commit))
         {
             let reason = note.reason.as_deref().unwrap_or("the deploy failed");
+            // The verdict names the commit itself.
+            let reason = reason
+                .strip_prefix(&format!("{commit:.12} failed: "))
+                .unwrap_or(reason);
             return HostsState::Failed(format!("host {} reports: {reason}", note.by));
         }
         let is_stopped = node.version == Ok(ClusterVersion::Stop);

@@ -206,6 +206,7 @@ fn a_failed_host_fails_the_commit_although_nothing_watches_it() {
         status.contains(&format!("{bad:.12} failed: host web-1 reports")),
         "{status}"
     );
+    assert!(!status.contains(&format!("reports: {bad:.12}")), "{status}");
     assert!(fleet.run("fleet --json").stdout.contains("host web-1 reports"));
 
     fleet.run(&format!("rollback {good} --force")).expect(0);

@@ -43,13 +43,8 @@ impl Saboteur {
 
     /// The bug: when the session is lost, the sync opens another one, creates its candidates again, and
     /// continues.
-    pub async fn second_session(
-        &self,
-        session: &Session,
-        is_lost: bool,
-        candidates: &[ZnodePath],
-    ) -> Option<Session> {
-        if self.bug != Some(Bug::SecondSession) || !is_lost {
+    pub async fn second_session(&self, session: &Session, candidates: &[ZnodePath]) -> Option<Session> {
+        if self.bug != Some(Bug::SecondSession) || !session.is_over() {
             return None;
         }
         let opened = Session::open(&session.access).await.ok()?;

@@ -232,8 +232,7 @@ impl Driver<'_> {
             Request::CheckAccess(_) => Answer::Denied(Vec::new()),
             Request::Barrier => {
                 world.count("barriers");
-                let mut barrier = Barrier::new(&self.candidates, request_timeout);
-                let held = session.run(&mut barrier).await?;
+                let held = self.barrier(request_timeout).await?;
                 let cluster = self.read_cluster(Depth::Hosts).await?;
                 Answer::BarrierAnswered { held, cluster }
             }
@@ -273,14 +272,20 @@ impl Driver<'_> {
             Err(answer) if session.access.tampering.bug() != Some(Bug::RestoreUnnoticed) => answer,
             _ => session.commit(commitment, self.commitments, connection).await,
         };
-        let is_unknown = matches!(answer, CommitAnswer::Unknown(_));
-        self.is_ambiguous |= is_unknown;
-        let is_lost = is_unknown && session.is_over();
-        let second = self.saboteur.second_session(session, is_lost, &self.candidates);
-        if let Some(session) = second.await {
-            self.session = session;
-        }
+        self.is_ambiguous |= matches!(answer, CommitAnswer::Unknown(_));
         answer
+    }
+
+    /// Returns whether the lock is still held. A client usually learns here that its session has expired.
+    async fn barrier(&mut self, request_timeout: Duration) -> Result<bool, SessionError> {
+        let barrier = || Barrier::new(&self.candidates, request_timeout);
+        let held = self.session.run(&mut barrier()).await;
+        let second = self.saboteur.second_session(&self.session, &self.candidates);
+        let Some(session) = second.await else {
+            return held;
+        };
+        self.session = session;
+        self.session.run(&mut barrier()).await
     }
 
     async fn acquire(

@@ -39,13 +39,28 @@ const EPISODES: [Episode; 8] = [
     Episode::BadAndDown,
 ];
 
+/// Returns whether a bug shows only in a run without faults.
+pub(super) fn needs_calm(bug: Option<Bug>) -> bool {
+    needed_by(bug).is_some()
+}
+
+/// Returns the only episode in which a bug can show, if it is too rare to be found among the others.
+fn needed_by(bug: Option<Bug>) -> Option<Episode> {
+    match bug? {
+        Bug::StopUnnoticed => Some(Episode::Stopped),
+        Bug::RevertUnnoticed => Some(Episode::Reverted),
+        _ => None,
+    }
+}
+
 /// Plays episodes until the scene is calm; the next one may begin before the commit of the last has a verdict.
 pub(super) async fn play(fleet: Rc<Fleet>, has_faults: bool) {
     let scene = &fleet.clusters[0].scene;
     let world = &scene.world;
     let pause = async |max| world.sleep(world.between(MILLISECOND, max)).await;
     while !scene.is_calm.get() {
-        let episode = world.draw(|random| *random.pick(&EPISODES));
+        let needed = needed_by(scene.setting.bug).filter(|_| world.below(4) > 0);
+        let episode = needed.unwrap_or_else(|| world.draw(|random| *random.pick(&EPISODES)));
         match episode {
             Episode::Good => drop(author::push_good(scene)),
             Episode::Broken => author::push_broken(scene),

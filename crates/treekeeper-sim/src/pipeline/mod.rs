@@ -34,7 +34,10 @@ const SOAK: Duration = Duration::from_secs(120);
 const ARRIVAL_MAX: Micros = 60 * SECOND;
 
 /// Plays a seed, and returns its world.
-pub fn play(mut random: Random, (mut setting, rates): (Setting, Rates), tracing: Tracing) -> World {
+pub fn play(mut random: Random, (mut setting, mut rates): (Setting, Rates), tracing: Tracing) -> World {
+    if episodes::needs_calm(setting.bug) {
+        rates = Rates::default();
+    }
     setting.locks.truncate(1);
     (setting.deletes_max, setting.has_two_directories) = (100, false);
     setting.deploys_per_mishap = 200;

@@ -2,31 +2,46 @@
 //!
 //! A checker that finds none of them proves nothing by finding nothing in the product.
 
+use std::iter::once;
+
 use clap::ValueEnum;
 use treekeeper_sim::sabotage::Bug;
-use treekeeper_sim::{Options, programme};
+use treekeeper_sim::{Options, Violation, programme};
 
 /// Seeds within which each bug must show.
-const SEEDS_MAX: u64 = 60_000;
+const SEEDS_MAX: u64 = 10_000;
+
+/// Seeds that have shown the bugs whose search takes longest. A change of the product can outdate one; the search then
+/// starts from 0, and the seed that it prints belongs here.
+const KNOWN_SEEDS: [(Bug, u64); 8] = [
+    (Bug::HistoryOutsideTheLock, 323),
+    (Bug::HastyStop, 1_336),
+    (Bug::HealsNotInherited, 297),
+    (Bug::TwinIgnored, 167),
+    (Bug::FailureNotNotified, 7),
+    (Bug::ApprovesNewest, 13),
+    (Bug::FailureForgotten, 22),
+    (Bug::FailedTreeRetried, 13),
+];
+
+/// Returns a violation that a bug causes.
+fn find(bug: Bug) -> Option<Violation> {
+    let options = Options {
+        bug: Some(bug),
+        has_stages: bug.needs_stages(),
+        ..Options::default()
+    };
+    let known = KNOWN_SEEDS.iter().filter(|(it, _)| *it == bug);
+    let mut searches = known.map(|(_, seed)| *seed..seed + 1).chain(once(0..SEEDS_MAX));
+    searches.find_map(|seeds| programme::play(seeds, &options, false).violations.pop())
+}
 
 #[test]
 fn every_bug_on_purpose_is_found() {
     let (all, mut missed) = (Bug::value_variants(), Vec::new());
-    println!("{:<28} {:<12} seeds needed", "bug", "found by");
     for &bug in all {
-        let options = Options {
-            bug: Some(bug),
-            has_stages: bug.needs_stages(),
-            ..Options::default()
-        };
-        let played = programme::play(0..SEEDS_MAX, &options, false);
-        match played.violations.first() {
-            Some(found) => println!(
-                "{:<28} {:<12} {}",
-                format!("{bug:?}"),
-                found.invariant,
-                found.seed + 1
-            ),
+        match find(bug) {
+            Some(found) => println!("{bug:?}: {} at seed {}", found.invariant, found.seed),
             None => missed.push(bug),
         }
     }

@@ -25,6 +25,8 @@ const IMPATIENT: &str = "session_timeout = \"2s\"\nrequest_timeout = \"4s\"\ncon
 const STALL: Duration = Duration::from_millis(3_000);
 /// A sync without faults waits up to this many seconds for the lock of a killed one.
 const CLEAN: [&str; 3] = ["sync", "--lock-wait", "60"];
+/// Each case leaves a chroot, and the heap of a server holds about 7,000 of the largest.
+const CASES_A_SERVER: usize = 1_000;
 /// Nodes in every chroot that treekeeper must leave alone.
 const BYSTANDERS: [&str; 3] = ["/foreign", "/foreign/node", "/hosts/web-1"];
 
@@ -93,8 +95,8 @@ const DEAD_FAULTS: [Fate; 6] = [
 
 /// Runs single faults, or pairs if any are requested.
 pub fn run(binary: &Binary, amount: &Amount) -> Summary {
-    let servers = servers::one();
-    let bench = Bench::new(binary, servers.addresses());
+    let mut servers = servers::one();
+    let mut bench = Bench::new(binary, servers.addresses());
     let cases = match &amount.only {
         Some(name) => vec![bench.parse(name)],
         None if amount.pairs > 0 => bench.pairs(amount),
@@ -102,15 +104,21 @@ pub fn run(binary: &Binary, amount: &Amount) -> Summary {
         None => bench.sample(amount),
     };
     let tally = Tally::new(if amount.pairs > 0 { "pairs" } else { "faults" });
-    let queue = Mutex::new(cases.into_iter());
-    side_by_side(0..amount.threads, |_| {
-        let mut worker = Worker::default();
-        loop {
-            let next = queue.lock().expect("no thread has failed").next();
-            let Some(case) = next else { return };
-            bench.play(&mut worker, &case, &tally);
+    for (number, cases) in cases.chunks(CASES_A_SERVER).enumerate() {
+        if number > 0 {
+            servers = servers::one();
+            bench.address = servers.addresses();
         }
-    });
+        let queue = Mutex::new(cases.iter());
+        side_by_side(0..amount.threads, |_| {
+            let mut worker = Worker::default();
+            loop {
+                let next = queue.lock().expect("no thread has failed").next();
+                let Some(case) = next else { return };
+                bench.play(&mut worker, case, &tally);
+            }
+        });
+    }
     tally.summary(["cases", "faults"])
 }
 

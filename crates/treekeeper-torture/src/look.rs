@@ -74,11 +74,16 @@ pub enum Version {
 impl Look {
     /// Reads a chroot between two equal reads of `/hosts`, as a careful reader does.
     pub fn take(client: &mut Client) -> Answer<Look> {
+        Look::take_without(client, &[])
+    }
+
+    /// Like [`Look::take`], but skips some subtrees.
+    pub fn take_without(client: &mut Client, skipped: &[&str]) -> Answer<Look> {
         let mut look = Look::default();
         for _ in 0..TRIES_MAX {
             let before = client.get(HOSTS)?;
             look = Look::default();
-            look.read(client, "/")?;
+            look.read(client, "/", skipped)?;
             if client.get(HOSTS)? == before {
                 if let Some(hosts) = before {
                     look.nodes.insert(HOSTS.to_owned(), hosts);
@@ -90,7 +95,10 @@ impl Look {
         Ok(look)
     }
 
-    fn read(&mut self, client: &mut Client, path: &str) -> Answer<()> {
+    fn read(&mut self, client: &mut Client, path: &str, skipped: &[&str]) -> Answer<()> {
+        if skipped.contains(&path) {
+            return Ok(());
+        }
         let Some((data, stat)) = client.get(path)? else {
             return Ok(());
         };
@@ -110,7 +118,11 @@ impl Look {
             if path == "/" && child == "zookeeper" {
                 continue;
             }
-            self.read(client, &format!("{}/{child}", path.trim_end_matches('/')))?;
+            self.read(
+                client,
+                &format!("{}/{child}", path.trim_end_matches('/')),
+                skipped,
+            )?;
         }
         Ok(())
     }

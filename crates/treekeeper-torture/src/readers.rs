@@ -16,6 +16,9 @@ const PAUSE: Duration = Duration::from_millis(30);
 /// Reads per server before moving to the next one.
 const LOOKS_A_SERVER: usize = 20;
 
+/// The records grow to thousands of znodes, and a read that includes them rarely ends before the next sync.
+const RECORDS: [&str; 3] = ["/treekeeper/audit", "/treekeeper/backups", "/treekeeper/history"];
+
 /// Reads until `over`, on one server after another; each fault counts as a violation of its own case.
 pub fn watch(connects: &[String], meanings: &Shared, over: &AtomicBool, tally: &Tally) {
     let mut client: Option<Client> = None;
@@ -27,7 +30,7 @@ pub fn watch(connects: &[String], meanings: &Shared, over: &AtomicBool, tally: &
             turn += 1;
             continue;
         };
-        let Ok(look) = Look::take(open) else {
+        let Ok(look) = Look::take_without(open, &RECORDS) else {
             client = None;
             continue;
         };

@@ -13,6 +13,7 @@ use treekeeper_testkit::wire::client::{Client, Kind};
 
 use crate::bugs::Binary;
 use crate::look::{self, Look, Meanings, Version};
+use crate::prepared::Prepared;
 use crate::program::{Ended, Process, Program};
 use crate::servers::{self, SESSION};
 use crate::shapes::{self, Shape};
@@ -27,8 +28,6 @@ const STALL: Duration = Duration::from_millis(3_000);
 const CLEAN: [&str; 3] = ["sync", "--lock-wait", "60"];
 /// Each case leaves a chroot, and the heap of a server holds about 7,000 of the largest.
 const CASES_A_SERVER: usize = 1_000;
-/// Nodes in every chroot that treekeeper must leave alone.
-const BYSTANDERS: [&str; 3] = ["/foreign", "/foreign/node", "/hosts/web-1"];
 
 /// One case: a shape and the faults that its sync meets; the client dies at the last of them, or survives.
 #[derive(Clone, Debug)]
@@ -38,21 +37,6 @@ struct Case {
     dies: bool,
     /// What the numbers of the faults count.
     counted: Counted,
-}
-
-/// A shape that is ready to run.
-struct Prepared {
-    shape: Shape,
-    repository: Repository,
-    old: Option<String>,
-    new: String,
-    /// All nodes of the deployed cluster, parents first.
-    template: Vec<(String, Vec<u8>)>,
-    meanings: Meanings,
-    /// How many frames a sync without faults sends.
-    frames: usize,
-    /// How many of them are transactions that write.
-    writes: usize,
 }
 
 /// The size of a run.
@@ -440,62 +424,4 @@ fn left(look: &Look, prepared: &Prepared) -> &'static str {
 
 fn expect_success(ended: &Ended) {
     assert_eq!(ended.code, Some(0), "a sync without faults fails: {}", ended.text);
-}
-
-impl Prepared {
-    /// Writes the deployed cluster to a chroot; the returned session holds the ephemeral node.
-    fn restore(&self, connect: &str) -> Client {
-        let mut client = Client::connect(connect, SESSION).expect("the server takes sessions");
-        client
-            .create_all(&self.template)
-            .expect("an empty chroot takes everything");
-        if let Some(path) = self.shape.ephemeral {
-            client
-                .create(path, b"{\"v\":1}", Kind::Ephemeral)
-                .expect("its parent is deployed");
-        }
-        client
-    }
-
-    fn bystanders(&self) -> Vec<String> {
-        let deployed = self.old.is_some();
-        let mut paths: Vec<String> = BYSTANDERS[..if deployed { 3 } else { 2 }]
-            .iter()
-            .map(|path| (*path).to_owned())
-            .collect();
-        if let Some(path) = self.shape.ephemeral {
-            paths.push(path.to_owned());
-            // Its ancestors too, except the root that the commit defines.
-            let ancestors = path
-                .match_indices('/')
-                .skip(2)
-                .map(|(end, _)| path[..end].to_owned());
-            paths.extend(ancestors);
-        }
-        paths
-    }
-
-    /// I5: nothing was applied twice, judging by the data versions, which all began at 0.
-    fn judge_once(&self, look: &Look) -> Vec<String> {
-        let Some(old) = &self.shape.old else {
-            return Vec::new();
-        };
-        let mut faults = Vec::new();
-        for (path, properties) in &self.shape.after.nodes {
-            let changed = old.nodes.get(path).is_some_and(|before| before != properties);
-            let version = look.nodes.get(path).map(|(_, stat)| stat.version);
-            if version.is_some_and(|version| version != i32::from(changed)) {
-                faults.push(format!(
-                    "I5: {path} was written {version:?} times, not {}",
-                    i32::from(changed)
-                ));
-            }
-        }
-        let hosts = look.nodes.get(look::HOSTS).map_or(-1, |(_, stat)| stat.version);
-        let expected = i32::from(self.shape.name != "no-op");
-        if !self.shape.is_batched && hosts != expected {
-            faults.push(format!("I5: /hosts was written {hosts} times, not {expected}"));
-        }
-        faults
-    }
 }

@@ -14,6 +14,7 @@ mod heals;
 mod journal;
 pub mod kills;
 mod look;
+mod prepared;
 mod program;
 mod readers;
 mod replay;

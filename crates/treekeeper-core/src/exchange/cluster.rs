@@ -56,8 +56,6 @@ enum ReadClusterStep {
     Begin,
     /// Everything was requested at once.
     Own,
-    /// Servers before 3.6 get one read at a time; holds the results so far.
-    OneByOne(Vec<Found>),
     Hosts,
     /// Not all hosts can be read: each is read by itself.
     EachHost,
@@ -95,16 +93,6 @@ impl ReadCluster {
 
     /// Returns the first reads, in the order in which [`OwnNodes::take`] expects them.
     fn reads(&self) -> Vec<Read> {
-        let mut reads = self.few_reads();
-        if self.depth == Depth::Versions {
-            // Only its existence matters.
-            reads.push(Read::Data(ZnodePath::fixed(HISTORY_PATH)));
-        }
-        reads
-    }
-
-    /// Returns the reads that servers before 3.6 answer one by one.
-    fn few_reads(&self) -> Vec<Read> {
         let mut reads = vec![
             Read::Data(self.hosts_path.path().clone()),
             Read::Children(self.hosts_path.path().clone()),
@@ -112,30 +100,18 @@ impl ReadCluster {
             Read::Data(ZnodePath::root()),
             Read::Data(ZnodePath::fixed(ROOTS_PATH)),
         ];
-        if self.depth != Depth::Versions {
+        if self.depth == Depth::Versions {
+            // Only its existence matters.
+            reads.push(Read::Data(ZnodePath::fixed(HISTORY_PATH)));
+        } else {
             reads.extend([HISTORY_PATH, EDITS_PATH].map(|ring| Read::Children(ZnodePath::fixed(ring))));
         }
         reads
     }
 
-    /// Takes the answer to one read from a server before 3.6 and requests the next.
-    fn one_more(&mut self, mut found: Vec<Found>, heard: Option<Found>) -> Step<ClusterReading> {
-        found.extend(heard);
-        let reads = self.few_reads();
-        match reads.get(found.len()) {
-            Some(next) => {
-                let next = next.clone();
-                self.stage = ReadClusterStep::OneByOne(found);
-                Step::repeat(ZkRequest::Read(vec![next]))
-            }
-            None => self.own_found(found),
-        }
-    }
-
     fn own_found(&mut self, found: Vec<Found>) -> Step<ClusterReading> {
-        let mut reads = self.reads();
-        reads.truncate(found.len());
-        debug_assert!(reads.len() >= self.few_reads().len(), "each read has an answer");
+        let reads = self.reads();
+        debug_assert!(reads.len() == found.len(), "each read has an answer");
         for (read, found) in reads.iter().zip(found) {
             let is_denied = matches!(found, Found::Refused(OpFault::NoAuth));
             if is_denied
@@ -372,13 +348,6 @@ impl Exchange for ReadCluster {
                 Step::repeat(ZkRequest::Read(self.reads()))
             }
             (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
-            (ReadClusterStep::Own, ZkReply::Unsupported) => self.one_more(Vec::new(), None),
-            (ReadClusterStep::OneByOne(found), ZkReply::Found(mut heard)) => {
-                self.one_more(found, heard.pop())
-            }
-            (ReadClusterStep::OneByOne(found), ZkReply::Refused(_, cause)) => {
-                self.one_more(found, Some(Found::Refused(cause)))
-            }
             (ReadClusterStep::Hosts, ZkReply::Tree(live)) => {
                 let hosts = self.hosts_path.path().clone();
                 self.own.fleet = self.reads_fleet().then(|| Fleet::of(&live));
@@ -394,10 +363,6 @@ impl Exchange for ReadCluster {
             // The only host.
             (ReadClusterStep::EachHost, ZkReply::Refused(_, cause)) => {
                 self.each_host_found(vec![Found::Refused(cause)], now)
-            }
-            (ReadClusterStep::EachHost, ZkReply::Unsupported) => {
-                let unknown = self.own.names.iter().map(|_| Found::Refused(OpFault::NoAuth));
-                self.each_host_found(unknown.collect(), now)
             }
             (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
             (ReadClusterStep::Links(place, mut link, linked), heard) => match link.next(heard, now).ended() {

@@ -11,9 +11,7 @@ use crate::operation::OpFault;
 /// A request to a server.
 #[derive(Clone, Debug)]
 pub enum ZkRequest {
-    /// Several reads in one round trip: `ZkReply::Found`, or `ZkReply::Unsupported` from servers before 3.6.
-    ///
-    /// Every server supports a single read.
+    /// Several reads, in one request if the server supports that: `ZkReply::Found`.
     Read(Vec<Read>),
     /// Whether a znode exists: `ZkReply::Stat`.
     Stat(ZnodePath),
@@ -185,8 +183,6 @@ pub enum ZkReply {
     Applied(Option<Zxid>),
     /// The server definitely refused the request; for a transaction, with the index of the failed operation, if known.
     Refused(Option<usize>, OpFault),
-    /// Answers `ZkRequest::Read` if the server does not support the request.
-    Unsupported,
     /// With `Delivery::Once`, the outcome is unknown and the session may be alive. With `Delivery::Try` and
     /// `Need::May`, the request failed.
     Lost(String),

@@ -117,6 +117,8 @@ impl Connection {
         match self.reader.fill_buf() {
             Ok(bytes) if !bytes.is_empty() => {}
             Ok(_) => return Ok(None),
+            // The kernel does not restart a read that has a timeout after a signal.
+            Err(error) if error.kind() == ErrorKind::Interrupted => return self.receive(),
             // Cutting a connection with unread bytes causes a reset.
             Err(error) if error.kind() == ErrorKind::ConnectionReset => return Ok(None),
             Err(error) => return Err(error),

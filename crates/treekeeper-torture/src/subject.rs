@@ -134,6 +134,7 @@ impl Subject {
         let ended = self.program.run(&self.connect, &CLEAN);
         self.is_decided = true;
         let whole = self.look();
+        self.before = whole.version();
         let meanings = known(&self.meanings).clone();
         let mut faults = look::judge_clean(&ended, &whole, &self.target, &meanings);
         faults.extend(self.judge_once(&whole));

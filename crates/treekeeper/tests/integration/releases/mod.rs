@@ -26,7 +26,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 3, "0.1.0, 0.2.0 and 0.3.0 are recorded");
+        assert!(releases.len() >= 4, "0.1.0 to 0.4.0 are recorded");
         releases
     }
 

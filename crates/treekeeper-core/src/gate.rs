@@ -449,6 +449,7 @@ pub fn has_converged(reading: &ClusterReading, rules: &HostRules, now: Timestamp
         .ok()
         .filter(|it| it.revision().is_some() && it.revision() == reading.deployed());
     version.is_some_and(|it| hosts::lagging(reading, rules, &it).next().is_none())
+        && reading.denied_hosts.is_empty()
         && rules.absences(reading, now).is_empty()
 }
 

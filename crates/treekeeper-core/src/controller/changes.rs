@@ -31,7 +31,10 @@ impl Topic {
             Topic::Status => as_new != *new,
             Topic::Plan => (&old.target, &old.commit, &old.drift) != (&new.target, &new.commit, &new.drift),
             Topic::Drift => old.drift != new.drift,
-            Topic::Hosts => (&old.hosts, &old.version) != (&new.hosts, &new.version),
+            Topic::Hosts => {
+                (&old.hosts, &old.hosts_unknown, &old.version)
+                    != (&new.hosts, &new.hosts_unknown, &new.version)
+            }
             Topic::History => old.commit != new.commit,
             Topic::Activity => false,
         };

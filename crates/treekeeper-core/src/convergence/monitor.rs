@@ -42,6 +42,10 @@ impl Finding {
     pub fn with_problem(self, level: Level, why: &str) -> Finding {
         match self.level {
             Level::Critical => self,
+            _ if self.text.contains(why) => Finding {
+                level: self.level.max(level),
+                ..self
+            },
             _ => Finding {
                 level: self.level.max(level),
                 text: format!("{}; {}", self.text, printable(why)),
@@ -197,25 +201,27 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
     let minutes = (now.as_millisecond() - since).max(0) / 60_000;
     let version = wanted.to_string();
     let late = || {
-        let behind = cluster.hosts.iter().filter(|host| !host.runs(wanted));
+        let behind = cluster
+            .hosts
+            .iter()
+            .filter(|host| !host.runs(wanted) && !host.is_unread);
         behind
             .map(|host| &host.name)
             .chain(cluster.vanished_hosts(&version))
     };
-    let found = match late().next() {
-        None => {
+    let level = match minutes {
+        31.. => Level::Critical,
+        16.. => Level::Warning,
+        _ => Level::Ok,
+    };
+    let found = match (late().next(), cluster.hosts_unknown()) {
+        (None, None) => {
             let since = Timestamp::from_millisecond(since).unwrap_or_default();
             let since = utc(since);
             finding(Level::Ok, format!("Converged ({wanted} since {since})"))
         }
-        Some(host) => {
-            let level = match minutes {
-                31.. => Level::Critical,
-                16.. => Level::Warning,
-                _ => Level::Ok,
-            };
-            finding(level, format!("Unconverged ({host} after {minutes} minutes)"))
-        }
+        (None, Some(why)) => finding(level.max(Level::Warning), format!("Unknown ({why})")),
+        (Some(host), _) => finding(level, format!("Unconverged ({host} after {minutes} minutes)")),
     };
     found.with([
         format!("hosts={}", cluster.hosts.len()),

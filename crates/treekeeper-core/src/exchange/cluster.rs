@@ -1,6 +1,6 @@
 //! Reading the cluster's own nodes: `/hosts`, the hosts below it, and treekeeper's state.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Exchange, Fault, FollowLinks, Found, LinkCache, Need, Read, Step, ZkReply, ZkRequest};
@@ -12,8 +12,7 @@ use crate::model::history::{self, EDITS_PATH, HISTORY_PATH};
 use crate::model::links::{self, KnownZnodes, LinkError};
 use crate::model::secret::{MASK, SecretNames};
 use crate::model::{
-    ClusterVersion, LiveTree, Properties, SharedBytes, Text, Value, ZnodePath, Zxid, decode, printable,
-    write_json,
+    ClusterVersion, LiveTree, SharedBytes, Text, Value, ZnodePath, Zxid, decode, printable, write_json,
 };
 use crate::operation::{Depth, OpFault, Scope};
 
@@ -48,6 +47,7 @@ struct OwnNodes {
     edits: Option<BTreeSet<u64>>,
     fleet: Option<Fleet>,
     denied: Vec<ZnodePath>,
+    denied_hosts: Vec<ZnodePath>,
     is_state_gone: bool,
     is_history_gone: bool,
 }
@@ -57,8 +57,6 @@ enum ReadClusterStep {
     /// Everything was requested at once.
     Own,
     Hosts,
-    /// Not all hosts can be read: each is read by itself.
-    EachHost,
     /// A host's version is a link; its index in the list, and the hosts whose links are still to be followed.
     Links(usize, Box<FollowLinks<LinkLookup>>, Vec<(usize, ZnodePath)>),
 }
@@ -139,7 +137,7 @@ impl ReadCluster {
         match self.depth {
             _ if self.own.names.is_empty() && !self.reads_fleet() => self.end(),
             Depth::Hosts | Depth::Fleet => self.ask_hosts(Need::Must),
-            Depth::Permitted => self.ask_hosts(Need::May),
+            Depth::Permitted => self.ask_hosts(Need::Permitted),
             Depth::Versions if is_stopped => self.ask_hosts(Need::May),
             Depth::Versions => self.end(),
         }
@@ -155,7 +153,7 @@ impl ReadCluster {
         if hosts > HOSTS_MAX {
             let limit = HOSTS_MAX;
             return match need {
-                Need::Must => Step::End(Err(Fault::TooManyHosts { hosts, limit })),
+                Need::Must | Need::Permitted => Step::End(Err(Fault::TooManyHosts { hosts, limit })),
                 Need::May => self.end(),
             };
         }
@@ -173,58 +171,46 @@ impl ReadCluster {
     }
 
     /// Takes the hosts; a host that disappeared between the two reads is not counted.
-    fn hosts_found(
-        &mut self,
-        mut found: impl FnMut(&str) -> Option<(Properties, Option<(Zxid, i64)>)>,
-        now: Duration,
-    ) -> Step<ClusterReading> {
+    fn hosts_found(&mut self, live: &LiveTree, now: Duration) -> Step<ClusterReading> {
         let (mut linked, mut followed) = (Vec::new(), LinkCache::default());
-        for name in &self.own.names {
-            let Some((properties, written)) = found(name) else {
+        for name in std::mem::take(&mut self.own.names) {
+            let path = self.host(&name);
+            let Some(node) = live.find(&path).map(|id| live.content(id)) else {
                 continue;
             };
-            let version = properties.get("version").map(ClusterVersion::from_value);
-            if version.is_none() && properties.get("version =>").is_some() {
-                linked.push((self.hosts.len(), self.host(name)));
+            let name = printable(&name).into_owned();
+            if node.is_unread() {
+                self.own.deny_hosts(path);
+                self.hosts.push(Host {
+                    name,
+                    is_unread: true,
+                    ..Host::default()
+                });
+                continue;
             }
+            let properties = decode(&node.data).into_properties();
+            let version = properties.get("version").map(ClusterVersion::from_value);
+            let is_linked = version.is_none() && properties.get("version =>").is_some();
             self.hosts.push(Host {
-                name: printable(name).into_owned(),
+                name,
+                is_unread: false,
                 version,
                 error: properties.get("error").map(shown),
                 repair_error: properties.get("repair_error").map(shown),
                 role: properties.get("role").map(shown),
                 state: properties.get("state").map(shown),
-                modified_ms: written.map(|(_, modified_ms)| modified_ms),
-                registered: written.map(|(created, _)| created),
+                modified_ms: Some(node.mtime_ms),
+                registered: Some(node.czxid),
             });
-            if linked
-                .last()
-                .is_some_and(|(place, _)| *place + 1 == self.hosts.len())
-            {
-                followed.learn(self.host(name), properties);
+            if is_linked {
+                linked.push((self.hosts.len() - 1, path.clone()));
+                followed.learn(path, properties);
             }
         }
-        self.follow(followed, linked.into_iter().rev().collect(), now)
-    }
-
-    /// Takes the hosts one by one; one that may not be read is at no known version.
-    fn each_host_found(&mut self, found: Vec<Found>, now: Duration) -> Step<ClusterReading> {
-        let mut read = BTreeMap::new();
-        for (name, found) in self.own.names.iter().zip(found) {
-            let properties = match found {
-                Found::Data(data, stat) => (
-                    decode(&data).into_properties(),
-                    Some((Zxid(stat.czxid), stat.mtime_ms)),
-                ),
-                Found::Refused(_) => {
-                    self.own.denied.push(self.hosts_path.path().join(name));
-                    (Properties::default(), None)
-                }
-                Found::Absent | Found::Children(_) => continue,
-            };
-            read.insert(name.clone(), properties);
+        if self.reads_fleet() {
+            self.own.take_fleet(live, self.hosts_path.path());
         }
-        self.hosts_found(|name| read.remove(name), now)
+        self.follow(followed, linked.into_iter().rev().collect(), now)
     }
 
     /// Follows the next host's link to its version (docs/reference/tree-format.md, "Links").
@@ -276,6 +262,7 @@ impl ReadCluster {
             history: own.history,
             edits: own.edits,
             denied: own.denied,
+            denied_hosts: own.denied_hosts,
             is_state_gone: own.is_state_gone,
             is_history_gone: own.is_history_gone,
         }))
@@ -293,6 +280,32 @@ impl OwnNodes {
             self.denied.push(path.clone());
         }
         may_be_left_out
+    }
+
+    /// Notes that a znode may not be read, without which it is unknown whether the hosts have converged.
+    fn deny_hosts(&mut self, path: ZnodePath) {
+        self.denied.push(path.clone());
+        self.denied_hosts.push(path);
+    }
+
+    /// Takes the roster and the rollout. Only the roster shows that a host is missing, or has vanished during a deploy.
+    fn take_fleet(&mut self, live: &LiveTree, hosts: &ZnodePath) {
+        self.fleet = Some(Fleet::of(live));
+        let unread = |path| {
+            live.find(&ZnodePath::fixed(path))
+                .into_iter()
+                .flat_map(|id| live.unread_from(id))
+        };
+        for id in unread(ROSTER_PATH) {
+            let path = live.path(id);
+            let is_online = path.as_str() != ROSTER_PATH && live.find(&hosts.join(live.name(id))).is_some();
+            if is_online {
+                self.denied.push(path);
+            } else {
+                self.deny_hosts(path);
+            }
+        }
+        self.denied.extend(unread(ROLLOUT_PATH).map(|id| live.path(id)));
     }
 
     fn take(&mut self, read: &Read, found: Found, hosts: &HostsPath) -> Result<(), Fault> {
@@ -348,22 +361,7 @@ impl Exchange for ReadCluster {
                 Step::repeat(ZkRequest::Read(self.reads()))
             }
             (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
-            (ReadClusterStep::Hosts, ZkReply::Tree(live)) => {
-                let hosts = self.hosts_path.path().clone();
-                self.own.fleet = self.reads_fleet().then(|| Fleet::of(&live));
-                self.hosts_found(|name| properties_at(&live, &hosts.join(name)), now)
-            }
-            (ReadClusterStep::Hosts, ZkReply::Lost(_)) if self.own.names.is_empty() => self.end(),
-            (ReadClusterStep::Hosts, ZkReply::Lost(_)) if self.depth == Depth::Permitted => {
-                self.stage = ReadClusterStep::EachHost;
-                let reads = self.own.names.iter().map(|name| Read::Data(self.host(name)));
-                Step::repeat(ZkRequest::Read(reads.collect()))
-            }
-            (ReadClusterStep::EachHost, ZkReply::Found(found)) => self.each_host_found(found, now),
-            // The only host.
-            (ReadClusterStep::EachHost, ZkReply::Refused(_, cause)) => {
-                self.each_host_found(vec![Found::Refused(cause)], now)
-            }
+            (ReadClusterStep::Hosts, ZkReply::Tree(live)) => self.hosts_found(&live, now),
             (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
             (ReadClusterStep::Links(place, mut link, linked), heard) => match link.next(heard, now).ended() {
                 Err(step) => {
@@ -371,6 +369,18 @@ impl Exchange for ReadCluster {
                     step
                 }
                 Ok(answer) => {
+                    if let Err(Fault::Refused {
+                        path,
+                        cause: OpFault::NoAuth,
+                        ..
+                    }) = &answer
+                    {
+                        self.hosts[place].is_unread = true;
+                        let path = ZnodePath::spelled(path);
+                        if !self.own.denied_hosts.contains(&path) {
+                            self.own.deny_hosts(path);
+                        }
+                    }
                     // A link to nowhere or to an unreadable znode is no version: it must not block every sync.
                     let value = answer.ok().and_then(Result::ok);
                     self.hosts[place].version = value.as_ref().map(|value| self.linked(value));
@@ -389,14 +399,6 @@ impl Exchange for ReadCluster {
             ))),
         }
     }
-}
-
-fn properties_at(live: &LiveTree, path: &ZnodePath) -> Option<(Properties, Option<(Zxid, i64)>)> {
-    let node = live.content(live.find(path)?);
-    Some((
-        decode(&node.data).into_properties(),
-        Some((node.czxid, node.mtime_ms)),
-    ))
 }
 
 /// Returns the error that a host reports, safe to print: it may quote a command with its password.

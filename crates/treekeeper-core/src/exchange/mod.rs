@@ -97,6 +97,8 @@ pub enum Step<T> {
 pub enum Need {
     /// A failure ends the exchange.
     Must,
+    /// Znodes that may not be read are in the tree unread; any other failure ends the exchange.
+    Permitted,
     /// On any failure, the exchange receives `ZkReply::Lost`.
     May,
 }

@@ -127,6 +127,8 @@ impl HostsNode {
 pub struct Host {
     /// The name of the host's znode.
     pub name: String,
+    /// Whether ACLs forbid reading the host's znode, or the znode that its version links to.
+    pub is_unread: bool,
     /// The version that the host reports, with property links resolved; `None` if it reports none.
     pub version: Option<ClusterVersion>,
     /// The error that the host reports, if any.
@@ -163,7 +165,7 @@ pub struct ClusterReading {
     pub hosts: Vec<Host>,
     /// `/treekeeper/state`.
     pub state: StateReading,
-    /// The roster and the rollout; `None` if they were not read, or reading them is denied.
+    /// The roster and the rollout; `None` if they were not read.
     pub fleet: Option<Fleet>,
     /// The numbers of the entries below [`super::history::HISTORY_PATH`]; `None` if that znode is absent or was not
     /// read.
@@ -172,6 +174,9 @@ pub struct ClusterReading {
     pub edits: Option<BTreeSet<u64>>,
     /// The znodes that were skipped because reading them is denied.
     pub denied: Vec<ZnodePath>,
+    /// The denied znodes without which it is unknown whether the hosts have converged: those of hosts, the targets of
+    /// their links, the roster, and its entries for offline hosts.
+    pub denied_hosts: Vec<ZnodePath>,
     /// Whether the state was removed: the znodes that were written with it still exist.
     pub is_state_gone: bool,
     /// Whether the history was removed.
@@ -206,6 +211,11 @@ impl ClusterReading {
             .filter_map(|host| host.modified_ms);
         let last = reports.max().filter(|last| Some(*last) >= node.modified_ms)?;
         Some((commit.to_string(), last))
+    }
+
+    /// Returns why it is unknown whether the hosts have converged, if ACLs hide that; safe to print.
+    pub fn hosts_unknown(&self) -> Option<String> {
+        denial(&self.denied_hosts)
     }
 
     /// Returns the version that hosts should run; an absent `/hosts` is at `initial`.
@@ -265,6 +275,13 @@ impl ClusterReading {
             .or_else(|| self.version().ok()?.revision())
             .or_else(|| state?.version_before()?.revision())
     }
+}
+
+/// Returns the phrase that names denied znodes, if there are any; safe to print.
+pub fn denial(paths: &[ZnodePath]) -> Option<String> {
+    const NAMED_MAX: usize = 3;
+    let names = (!paths.is_empty()).then(|| super::listed(paths, NAMED_MAX))?;
+    Some(format!("no permission to read {}", super::printable(&names)))
 }
 
 /// Which other syncers the lock excludes.

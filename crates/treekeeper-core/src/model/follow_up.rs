@@ -130,6 +130,8 @@ pub struct FollowUps {
     /// The path of a record that this release cannot read.
     pub unreadable: Option<String>,
     pub log: FailureLog,
+    /// The znode that ACLs forbid reading, if the other fields are empty for that reason.
+    pub denied: Option<ZnodePath>,
 }
 
 impl Owed {

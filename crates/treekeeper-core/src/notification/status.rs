@@ -96,6 +96,9 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         true if report.after_sync.owed.is_some() => (Progress::Pending, "Deployed; its reload is owed."),
         true if until == Until::Applied => (Progress::Success, "Deployed."),
         true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
+        true if report.hosts_unknown.is_some() => {
+            (Progress::Pending, "Deployed; the state of the hosts is unknown.")
+        }
         true if report.hosts.iter().any(|host| host.behind) => {
             (Progress::Pending, "Deployed; hosts are converging.")
         }

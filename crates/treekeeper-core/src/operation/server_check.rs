@@ -208,6 +208,7 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
         history: read.history.or_else(|| Some(BTreeSet::new())),
         edits: read.edits,
         denied: read.denied,
+        denied_hosts: read.denied_hosts,
         is_state_gone: false,
         is_history_gone: false,
         hosts_path: read.hosts_path,

@@ -45,7 +45,7 @@ impl Ledger {
         };
         verdict.watch.checked_at = Some(now);
         match (hosts, result) {
-            (HostsState::Converging, _) => {}
+            (HostsState::Converging | HostsState::Unknown(_), _) => {}
             (HostsState::Failed(reason), _) => verdict.still_unhealthy = Some(shortened(reason)),
             (HostsState::Converged, Ok(())) => {
                 (verdict.watch.is_rechecking, verdict.still_unhealthy) = (false, None)

@@ -43,7 +43,7 @@ impl Ledger {
             verdict.watch.awaits_check = is_late || !verdict.watch.is_counting;
         } else {
             // Only a watcher responds to the failure.
-            verdict.watch.only_reports |= state != HostsState::Converging;
+            verdict.watch.only_reports |= matches!(state, HostsState::Failed(_));
             self.note_hosts(&state, rules);
         }
     }

@@ -59,6 +59,8 @@ pub enum OnFailure {
 pub enum HostsState {
     Converged,
     Converging,
+    /// Why it is unknown whether they have converged.
+    Unknown(String),
     /// Why the deploy failed.
     Failed(String),
 }
@@ -135,9 +137,14 @@ impl HostsState {
         match failed.collect::<Vec<_>>() {
             _ if cluster.state.is_applying() => HostsState::Converging,
             failed if !failed.is_empty() => HostsState::Failed(listed(&failed, 1)),
-            _ if rules.has_unfinished_deploy(cluster, &commit) => HostsState::Converging,
-            _ if gate::has_converged(cluster, rules, now) => HostsState::Converged,
-            _ => HostsState::Converging,
+            _ if gate::has_converged(cluster, rules, now)
+                && !rules.has_unfinished_deploy(cluster, &commit) =>
+            {
+                HostsState::Converged
+            }
+            _ => cluster
+                .hosts_unknown()
+                .map_or(HostsState::Converging, HostsState::Unknown),
         }
     }
 }
@@ -170,7 +177,7 @@ impl Ledger {
                 (verdict.state, verdict.overdue) = (VerdictState::Passed, false)
             }
             HostsState::Converged => {}
-            HostsState::Converging => verdict.watch.is_counting = false,
+            HostsState::Converging | HostsState::Unknown(_) => verdict.watch.is_counting = false,
         }
     }
 

@@ -27,6 +27,9 @@ pub struct HostsReport {
     pub skipped_canaries: Vec<String>,
     /// Sorted by name.
     pub hosts: Vec<HostRow>,
+    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts_unknown: Option<String>,
 }
 
 /// A host that is online, or that is in the roster.
@@ -66,6 +69,8 @@ pub enum HostState {
     Missing,
     /// The host reports an error.
     Failed,
+    /// ACLs forbid reading the host's version.
+    Unknown,
     /// The cluster is stopped or paused: no host deploys.
     Held,
     Converged,
@@ -107,6 +112,7 @@ impl HostState {
         let wanted = cluster.version();
         match (&wanted, host.state.as_deref()) {
             _ if host.error.is_some() => HostState::Failed,
+            _ if host.is_unread => HostState::Unknown,
             (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
             (Ok(wanted), _) if host.runs(wanted) => HostState::Converged,
             (_, Some("waiting")) => HostState::Waiting,
@@ -132,6 +138,7 @@ impl HostsReport {
             rollout: RolloutReport::of(cluster),
             skipped_canaries: skipped_canaries(cluster),
             hosts,
+            hosts_unknown: cluster.hosts_unknown(),
         }
     }
 
@@ -196,6 +203,7 @@ impl HostsReport {
         if missing > 0 {
             sentence.push_str(&format!(", {missing} missing"));
         }
+        sentence.extend(self.hosts_unknown.iter().map(|why| format!("; {why}")));
         sentence + "."
     }
 }
@@ -320,9 +328,10 @@ fn gone(cluster: &ClusterReading) -> Vec<HostRow> {
 }
 
 impl RolloutReport {
-    /// Returns the progress of the rollout; `None` if all hosts deploy the version at once, or already run it.
+    /// Returns the progress of the rollout; `None` if all hosts deploy the version at once, if they already run it, or
+    /// if that is unknown.
     pub fn of(cluster: &ClusterReading) -> Option<RolloutReport> {
-        let (rollout, canaries) = rollout::current(cluster)?;
+        let (rollout, canaries) = rollout::current(cluster).filter(|_| cluster.denied_hosts.is_empty())?;
         let has_it =
             |version: &Option<ClusterVersion>| version.as_ref().is_some_and(|version| rollout.is_of(version));
         let (pending, opens) = match rollout::awaited(rollout, &canaries) {

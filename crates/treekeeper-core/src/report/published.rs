@@ -21,6 +21,7 @@ pub struct Published {
     version: Option<String>,
     blockers: Vec<String>,
     hosts: Vec<PublishedHost>,
+    hosts_unknown: Option<String>,
     missing: Vec<MissingHost>,
     holds: Vec<HoldReport>,
     failed_deploy: Option<FailedDeployReport>,
@@ -74,8 +75,12 @@ impl Published {
                 && self.blockers.is_empty()
                 && self.state != "pending");
         let is_unfinished = |host: &MissingHost| host.deploying.as_deref() == Some(commit);
+        let unknown = self.hosts_unknown.as_deref();
         is_there.then(|| match &self.failed_deploy {
             Some(_) if self.state == "stopped" => HostsState::Failed(printable(&self.sentence).into_owned()),
+            _ if unknown.is_some() => {
+                HostsState::Unknown(printable(unknown.unwrap_or_default()).into_owned())
+            }
             _ if self.version != self.commit || self.hosts.iter().any(|host| host.behind) => {
                 HostsState::Converging
             }

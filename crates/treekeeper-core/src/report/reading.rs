@@ -16,13 +16,16 @@ use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skip
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
 use super::recovery::{FailedDeployReport, HoldReport};
-use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase, StateReading};
+use crate::model::cluster::{FailedDeploy, denial};
 use crate::model::follow_up::FollowUps;
 use crate::model::lock_queue::{Contender, Queue};
 use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, Zxid, printable};
 use crate::promotion::{Ledger, Verdict, VerdictState};
+
+/// The most rows for hosts, and for denied znodes.
+const ROWS_MAX: usize = 10;
 
 /// The state of a cluster at one read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -62,6 +65,9 @@ pub struct ReadingReport {
     pub files: Option<String>,
     /// Sorted by name.
     pub hosts: Vec<HostReport>,
+    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts_unknown: Option<String>,
     /// The hosts in the roster that are offline and not drained.
     pub missing: Vec<MissingReport>,
     /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
@@ -78,6 +84,9 @@ pub struct ReadingReport {
     pub lock: Vec<CandidateReport>,
     /// The znodes that ACLs forbid reading, and that the other fields therefore omit.
     pub denied: Vec<String>,
+    /// Why the steps that are owed or have failed are unknown, if ACLs hide them.
+    #[serde(skip)]
+    pub(super) steps_unknown: Option<String>,
     /// The verdicts and approvals, if the cluster is watched.
     #[serde(skip)]
     pub ledger: Option<Arc<Ledger>>,
@@ -112,7 +121,7 @@ pub struct HostReport {
     pub name: String,
     /// The version that the host reports.
     pub version: Option<String>,
-    /// Whether that differs from the version that the host should run.
+    /// Whether the host is not known to run the version that it should; also true if its `state` is `unknown`.
     pub behind: bool,
     pub state: HostState,
     /// The error that the host reports.
@@ -161,6 +170,8 @@ impl ReadingReport {
             ahead: None,
             files: None,
             hosts: cluster.hosts.iter().map(host).collect(),
+            hosts_unknown: cluster.hosts_unknown(),
+            steps_unknown: None,
             missing: missing(cluster),
             rollout: RolloutReport::of(cluster),
             skipped_canaries: skipped_canaries(cluster),
@@ -226,9 +237,11 @@ impl ReadingReport {
     }
 
     /// Adds the steps that are owed or have failed.
-    pub fn with_follow_ups(self, stored: &FollowUps) -> ReadingReport {
-        let after_sync = FollowUpReport::of(stored, self.cluster.current().as_ref());
-        ReadingReport { after_sync, ..self }
+    pub fn with_follow_ups(mut self, stored: &FollowUps) -> ReadingReport {
+        self.after_sync = FollowUpReport::of(stored, self.cluster.current().as_ref());
+        self.steps_unknown = denial(stored.denied.as_slice());
+        self.denied.extend(stored.denied.iter().map(ToString::to_string));
+        self
     }
 
     /// Returns a transaction that the reading includes; it may include later ones.
@@ -324,20 +337,21 @@ impl ReadingReport {
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
         lines.extend(skipped_text(&self.skipped_canaries).map(|text| format!("rollout   {text}")));
         lines.extend(self.host_lines());
-        let denied = self.denied.iter().map(|path| plain(path));
+        let denied = self.denied.iter().take(ROWS_MAX).map(|path| plain(path));
         lines.extend(denied.map(|path| format!("denied    no permission to read {path}")));
+        let more = self.denied.len().saturating_sub(ROWS_MAX);
+        lines.extend((more > 0).then(|| format!("denied    and {more} more; `--json` lists them")));
         lines
     }
 
     /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
     fn host_lines(&self) -> Vec<String> {
-        const HOSTS_MAX: usize = 10;
         let cluster = &self.cluster;
         let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
         let missing = self.missing.iter();
         let missing = missing.map(|host| format!("host      {}  {}", host.name, host.absence));
         let all = hosts.len() + self.missing.len();
-        if all <= HOSTS_MAX {
+        if all <= ROWS_MAX {
             return hosts
                 .iter()
                 .map(|host| host_line(host, cluster))
@@ -345,14 +359,16 @@ impl ReadingReport {
                 .collect();
         }
         let has_failed = |host: &Host| host.error.is_some() || host.repair_error.is_some();
-        hosts.retain(|host| has_failed(host) || is_behind(host, cluster));
+        hosts.retain(|host| has_failed(host) || host.is_unread || is_behind(host, cluster));
         let (failed, behind): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| has_failed(host));
+        let unread = behind.iter().filter(|host| host.is_unread).count();
+        let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
         let summary = format!(
-            "hosts     {all} total: {} failed, {} behind, {} missing; `treekeeper hosts` lists \
-             them",
+            "hosts     {all} total: {} failed, {} behind, {} missing{}; `treekeeper hosts` lists them",
             failed.len(),
-            behind.len(),
-            self.missing.len()
+            behind.len() - unread,
+            self.missing.len(),
+            unknown.unwrap_or_default()
         );
         let line = |host: &&Host| host_line(host, cluster);
         let troubled = failed
@@ -360,7 +376,7 @@ impl ReadingReport {
             .map(line)
             .chain(missing)
             .chain(behind.iter().map(line));
-        troubled.take(HOSTS_MAX).chain([summary]).collect()
+        troubled.take(ROWS_MAX).chain([summary]).collect()
     }
 }
 
@@ -419,11 +435,16 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<String> {
 }
 
 fn host_line(host: &Host, cluster: &ClusterReading) -> String {
+    let absent = if host.is_unread { "unknown" } else { "no version" };
     let version = host
         .version
         .as_ref()
-        .map_or("no version".to_owned(), ClusterVersion::short);
-    let behind = if is_behind(host, cluster) { "  behind" } else { "" };
+        .map_or(absent.to_owned(), ClusterVersion::short);
+    let behind = if is_behind(host, cluster) && !host.is_unread {
+        "  behind"
+    } else {
+        ""
+    };
     let error = host
         .truncated_error()
         .map(|error| format!("  error: {error}"))

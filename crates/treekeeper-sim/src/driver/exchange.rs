@@ -38,7 +38,7 @@ impl Session {
                 Step::Observe(scope, need) => match (self.observe(&scope).await, need) {
                     (Ok(tree), _) => ZkReply::Tree(Box::new(tree)),
                     (Err(error), Need::May) => ZkReply::Lost(format!("{error:?}")),
-                    (Err(error), Need::Must) => return Err(error),
+                    (Err(error), Need::Must | Need::Permitted) => return Err(error),
                 },
                 Step::Wait { at_most, .. } => {
                     self.world().sleep(micros(at_most).min(WAIT_LOOK)).await;

@@ -294,7 +294,7 @@ fn drift(registry: &mut Registry, drift: &Drift) {
 /// Adds the number of hosts in each state.
 fn hosts(registry: &mut Registry, report: &ClusterStatus) {
     let hosts = Family::<HostLabel, Gauge>::default();
-    for state in ["failed", "behind", "held", "converged"] {
+    for state in ["failed", "unknown", "behind", "held", "converged"] {
         let is_so = |host: &&_| state == host_state(host);
         let count = report.hosts.iter().filter(is_so).count();
         let gauge = hosts.get_or_create(&HostLabel { state });
@@ -399,6 +399,7 @@ mod tests {
         treekeeper_hosts{state="failed"} 0
         treekeeper_hosts{state="held"} 0
         treekeeper_hosts{state="missing"} 0
+        treekeeper_hosts{state="unknown"} 0
         treekeeper_http_requests_total{route="/metrics",code="200"} 1
         treekeeper_leader 1
         treekeeper_notifications_total{sink="team",outcome="delivered"} 1

@@ -11,13 +11,13 @@ use treekeeper_core::exchange::{
     ZkRequest,
 };
 use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::{ZnodePath, Zxid};
+use treekeeper_core::model::{LiveNode, Tree, ZnodePath, Zxid};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::{NewAcls, wire_acl};
 use super::answer::{found, stat_of};
 use super::error::{about, op_fault};
-use super::{ReadMethod, Session, ZkError, observe};
+use super::{ExpectedChildren, ReadMethod, Session, ZkError, observe, observe_more};
 
 /// The polling interval for a znode that may not be read: servers do not report its changes.
 pub(super) const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
@@ -47,13 +47,16 @@ impl Session {
                 Step::Ask(ask, Delivery::Once { deadline }) => {
                     self.ask_until(&ask, origin + deadline).await?
                 }
-                Step::Observe(scope, need) => {
-                    match (observe(self, &scope, ReadMethod::Batched).await, need) {
-                        (Ok(tree), _) => ZkReply::Tree(Box::new(tree)),
-                        (Err(error), Need::May) => ZkReply::Lost(error.to_string()),
-                        (Err(error), Need::Must) => return Err(error),
-                    }
+                Step::Observe(scope, Need::Permitted) => {
+                    let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+                    let tree = observe_more(self, tree, &scope, ReadMethod::Batched, &expected).await?;
+                    ZkReply::Tree(Box::new(tree))
                 }
+                Step::Observe(scope, need) => match observe(self, &scope, ReadMethod::Batched).await {
+                    Ok(tree) => ZkReply::Tree(Box::new(tree)),
+                    Err(error) if need == Need::May => ZkReply::Lost(error.to_string()),
+                    Err(error) => return Err(error),
+                },
                 Step::Wait { at_most, watched } => {
                     self.wait(at_most, watched.as_deref()).await?;
                     ZkReply::Nothing

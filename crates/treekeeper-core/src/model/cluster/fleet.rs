@@ -183,7 +183,9 @@ impl Fleet {
                 RosterEntry::new(data, *version),
             )
         };
-        let rollout = find(ROLLOUT_PATH).map(|node| live.content(node));
+        let rollout = find(ROLLOUT_PATH)
+            .map(|node| live.content(node))
+            .filter(|node| !node.is_unread());
         Fleet {
             roster: hosts.flat_map(|roster| live.children(roster)).map(host).collect(),
             rollout: rollout.and_then(|node| Rollout::new(&node.data)),

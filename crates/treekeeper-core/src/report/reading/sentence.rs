@@ -53,6 +53,9 @@ fn condition(cluster: &ClusterReading) -> String {
              wait for them. `treekeeper resume` ends the pause."
             .to_owned();
     }
+    if let Some(why) = cluster.hosts_unknown() {
+        return format!("Convergence is unknown: {why}.");
+    }
     let vanished = cluster.vanished_hosts(&version.to_string()).count();
     let hosts = cluster.hosts.len() + vanished;
     let missing = match missing(cluster).len() {

@@ -68,6 +68,9 @@ pub struct ClusterStatus {
     pub waits_for_hosts: bool,
     /// Sorted by name.
     pub hosts: Vec<HostReport>,
+    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts_unknown: Option<String>,
     /// Whether this replica deploys, heals and notifies.
     pub is_leader: bool,
     /// The leader, if known; safe to print.
@@ -190,6 +193,7 @@ impl ClusterStatus {
             rollout: cluster.as_ref().and_then(|cluster| cluster.rollout.clone()),
             times: Times::of(newest.map(|newest| newest.seen_at.clone()), cluster.as_ref()),
             waits_for_hosts: look.is_some_and(|look| look.waits_for_hosts),
+            hosts_unknown: cluster.as_ref().and_then(|cluster| cluster.hosts_unknown.clone()),
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
             is_leader: !known.is_standby && known.away.is_none(),
             leader: known.leader.clone(),
@@ -202,7 +206,7 @@ impl ClusterStatus {
     pub fn has_converged(&self) -> bool {
         let has_it = |host: &HostReport| !host.behind && host.state != HostState::Held;
         let is_held = self.is_stopped || matches!(self.state, Condition::Paused | Condition::Applying);
-        !is_held && !self.hosts.is_empty() && self.hosts.iter().all(has_it)
+        !is_held && self.hosts_unknown.is_none() && !self.hosts.is_empty() && self.hosts.iter().all(has_it)
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
+use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::controller::watch::Watch;
 use treekeeper_core::model::{ClusterVersion, Revision};
 use treekeeper_core::operation::{Depth, Failure, Timestamp};
@@ -15,7 +16,6 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word};
 
-use crate::app::operate::status;
 use crate::app::problem::{Kind, Problem};
 use crate::engine::Connection;
 use crate::runtime::Tokio;
@@ -64,7 +64,7 @@ impl Wait {
             let link = link.insert(usable);
             let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have required a reload for the commit.
-                if let Some(due) = status::follow_ups(link.session()).await?.due(None) {
+                if let Some(due) = follow_ups::read(link.session()).await?.due(None) {
                     return Err(Problem::error(due));
                 }
                 let cluster = zk::read_cluster(link.session(), Depth::Permitted).await?;
@@ -123,6 +123,10 @@ impl Wait {
                         Code::OUTCOME_UNKNOWN,
                         format!("{after}: {}", verdict.sentence()),
                     ),
+                    Ok(Some(DeploymentState {
+                        hosts: Some(HostsState::Unknown(why)),
+                        ..
+                    })) => failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, format!("{after}: {why}")),
                     Ok(_) => {
                         let text = format!("{after}: the hosts have not converged on {commit:.12}");
                         let mut ended = failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
@@ -177,7 +181,7 @@ impl Wait {
                 Code::OUTCOME_UNKNOWN,
                 format!("another commit replaced {commit:.12} during the wait"),
             ),
-            (_, Some(HostsState::Converging)) if seen.is_stopped => failed(
+            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if seen.is_stopped => failed(
                 Exit::Stopped,
                 Code::STOPPED,
                 format!("the cluster was stopped before {commit:.12} passed"),

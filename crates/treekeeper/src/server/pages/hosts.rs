@@ -72,6 +72,8 @@ struct HostsPage {
     all_states: String,
     /// Whether all states are shown.
     is_all: bool,
+    /// Whether the cluster is known to have no hosts.
+    is_empty: bool,
     /// The numbers of known, present and converged hosts.
     all: usize,
     there: usize,
@@ -130,7 +132,7 @@ pub(super) fn since(absence: &str) -> String {
 pub(super) fn tone(state: HostState) -> &'static str {
     match state {
         HostState::Converged => GOOD,
-        HostState::Missing | HostState::Failed => BAD,
+        HostState::Missing | HostState::Failed | HostState::Unknown => BAD,
         HostState::Held | HostState::Waiting | HostState::Deploying | HostState::Behind => WAIT,
     }
 }
@@ -139,7 +141,7 @@ pub(super) fn tone(state: HostState) -> &'static str {
 pub(super) fn rank(state: HostState) -> u8 {
     match state {
         HostState::Failed => 0,
-        HostState::Missing => 1,
+        HostState::Missing | HostState::Unknown => 1,
         HostState::Behind | HostState::Held => 2,
         HostState::Waiting | HostState::Deploying => 3,
         HostState::Converged => 4,
@@ -201,6 +203,7 @@ fn page(frame: Frame, report: &HostsReport, asked: &HostFilter) -> HostsPage {
         asked: asked.clone(),
         all_states: asked.address("", ""),
         is_all: asked.state.is_empty(),
+        is_empty: all == 0 && report.hosts_unknown.is_none(),
         all,
         there,
         converged,

@@ -89,6 +89,8 @@ struct Overview {
     there: usize,
     converged: usize,
     missing: usize,
+    /// Whether ACLs hide a host or the roster.
+    are_hosts_unknown: bool,
     notes: Vec<Note>,
 }
 
@@ -259,6 +261,7 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
         there: report.hosts.len(),
         converged: converged(report),
         missing: report.missing.len(),
+        are_hosts_unknown: report.hosts_unknown.is_some(),
         notes: Vec::new(),
     }
 }
@@ -300,6 +303,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
     let hosts = match (report.state, all, report.missing.len()) {
         _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "deploys on hold".to_owned()),
         (Condition::Stopped, ..) => (BAD, "deploys on hold".to_owned()),
+        _ if report.hosts_unknown.is_some() => (BAD, "unknown".to_owned()),
         (_, 0, 0) => (PLAIN, "no hosts registered".to_owned()),
         (_, _, 0) if converged == all => (GOOD, format!("all {}", counted(all, "host"))),
         (_, _, 0) => (WAIT, format!("{converged} of {}", counted(all, "host"))),

@@ -49,6 +49,8 @@ pub struct Member {
     pub standing: ClusterHealth,
     /// Why the cluster cannot be read now; safe to print.
     pub unreachable: Option<String>,
+    /// Whether that reason is an ACL, so that other znodes may be readable.
+    pub is_denied: bool,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
     /// A number shared by the clusters that notify the same recipients.
@@ -93,7 +95,13 @@ impl ClusterHealth {
                 Some((ClusterBlocker::Paused, "host deploys are paused".to_owned()))
             }
             _ if gate::has_converged(cluster, rules, now) => None,
-            _ => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
+            _ => {
+                let why = cluster.hosts_unknown();
+                Some((
+                    ClusterBlocker::Converging,
+                    why.unwrap_or("hosts have not converged".to_owned()),
+                ))
+            }
         };
         ClusterHealth {
             ledger: Arc::new(ledger),

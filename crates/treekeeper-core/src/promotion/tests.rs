@@ -79,6 +79,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         ..Stage::default()
     };
     let member = |stage: usize, (index, story): (usize, &&str)| Member {
+        is_denied: false,
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
         stage: Some(stage),
         standing: ClusterHealth {

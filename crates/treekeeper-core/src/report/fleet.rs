@@ -314,9 +314,16 @@ impl ClusterReport {
             .drift
             .is_found()
             .then(|| format!("the tree has drifted: {}", status.drift.counted()));
+        // A cluster with a denied record is unreachable only for promotion.
+        let partial = status
+            .reading
+            .as_ref()
+            .filter(|_| health.reason == Some(HealthReason::NoVerdict));
+        let unreachable = member.unreachable.clone().filter(|_| partial.is_none());
+        let commit = member.current().cloned().or_else(|| partial?.reading().current());
         let all = [
             ungated(member).map(|why| (Is::Ungated, why)),
-            member.unreachable.clone().map(|why| (Is::Unreachable, why)),
+            unreachable.map(|why| (Is::Unreachable, why)),
             of_standing,
             rejection_warning.map(|why| (Is::Suspect, why)),
             next,
@@ -330,7 +337,7 @@ impl ClusterReport {
             state,
             sync,
             health,
-            commit: member.current().cloned(),
+            commit,
             detail: Invocation::of_cluster(&member.name).text(&detail).into_owned(),
         }
     }

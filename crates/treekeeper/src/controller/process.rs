@@ -91,7 +91,7 @@ impl Process for ThisProcess {
             Progress::Polled(receipt, took) => self.measures.looked(receipt, began(took)),
             Progress::Healed(receipt, took) => self.measures.healed(receipt, began(took)),
             Progress::Read(report) => self.measures.read(report),
-            Progress::PausesUnreadable(problem) => {
+            Progress::Unreadable(problem) => {
                 self.journal
                     .note_once(Note::new(ActivityKind::Failure, format!("{problem}.")));
             }

@@ -167,7 +167,7 @@ impl<P: Process> Observer<P> {
             known.cluster = Some((read, at));
             known.away = known.away.take().filter(|_| self.is_disconnected());
             if let Ok(pauses) = pauses {
-                known.pauses = pauses;
+                known.note_pauses(pauses);
             }
         });
         Ok(())

@@ -86,8 +86,8 @@ pub enum Progress<'a> {
     /// The daemon starts to read the cluster.
     Reading,
     Read(&'a ReadingReport),
-    /// The pauses cannot be read.
-    PausesUnreadable(&'a Problem),
+    /// One of the cluster's records cannot be read.
+    Unreadable(&'a Problem),
     /// The audit log has a new entry.
     Audited,
     /// A queued action has ended.

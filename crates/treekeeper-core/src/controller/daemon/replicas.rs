@@ -1,8 +1,11 @@
 //! Coordination between the replicas of one cluster: the leader election, queued requests and pauses.
 
+use std::time::Duration;
+
 use futures_util::future::join;
 
 use super::process::{Process, Progress, SessionOf};
+use crate::code::Code;
 use crate::controller::runtime::Runtime;
 use crate::controller::store::pauses;
 use crate::exchange::{Client, Elected};
@@ -18,6 +21,9 @@ use crate::report::problem::Problem;
 use super::actions::{QueueEntry, aborted};
 use super::{Daemon, Notice};
 
+/// How long unreadable pauses hold the daemon. Every read renews or ends the hold, so it only has to outlast a poll.
+const UNREADABLE_HOLD: Duration = Duration::from_secs(365 * 24 * 3600);
+
 impl<P: Process> Daemon<P> {
     /// Takes part in the election, and reads the pauses and, on the leader, the queued requests.
     pub(super) async fn coordinate_replicas(
@@ -32,6 +38,7 @@ impl<P: Process> Daemon<P> {
             // A replica with read-only access never leads.
             Err(error) if SessionOf::<P>::is_denied(&error) => {
                 self.elected(Role::Standby).await;
+                self.hold(session, cluster).await;
                 return Ok(());
             }
             elected => elected?,
@@ -53,20 +60,33 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Reads the pauses. If they are unreadable, the previous pauses stay in effect.
+    /// Reads the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
     async fn hold(&mut self, session: &SessionOf<P>, cluster: &ClusterReading) {
         let now = self.runtime.time();
+        // An interrupted sync sets the same version as a pause, but must be finished.
+        let hosts = cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying();
         let pauses = match pauses::pauses(session).await {
             Ok(pauses) => pauses,
-            Err(problem) => return self.process.record(Progress::PausesUnreadable(&problem)),
+            Err(problem) => {
+                match problem.code() {
+                    Some(Code::DENIED) => self.known.note_pauses(None),
+                    _ => self.known.pause_failure = Some(problem.message().to_owned()),
+                }
+                let until = Some(self.now() + UNREADABLE_HOLD);
+                self.handle_event(Event::Held(Holds {
+                    hosts,
+                    syncing: until,
+                    healing: until,
+                }));
+                return self.process.record(Progress::Unreadable(&problem));
+            }
         };
         let moment = |until: Timestamp| -> Moment {
             let left = until.duration_since(now);
             self.now() + left.try_into().unwrap_or_default()
         };
         let holds = Holds {
-            // An interrupted sync sets the same version as a pause, but must be finished.
-            hosts: cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying(),
+            hosts,
             syncing: pauses.syncing_until(now).map(moment),
             healing: pauses.healing_until(now).map(moment),
         };
@@ -82,7 +102,8 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(end));
         }
         self.handle_event(Event::Held(holds));
-        (self.known.pauses, self.stops) = (lasting, pauses.stops.into());
+        self.known.note_pauses(Some(lasting));
+        self.stops = pauses.stops.into();
     }
 
     /// Reads the queued requests. An action stays queued until it has run.

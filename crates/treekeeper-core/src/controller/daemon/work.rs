@@ -14,7 +14,7 @@ use crate::model::lock_queue::Contender;
 use crate::operation::Mode;
 use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
-use crate::report::problem::Problem;
+use crate::report::problem::{Kind, Problem};
 use crate::report::reading::ReadingReport;
 
 use super::drift::HealMode;
@@ -125,7 +125,14 @@ impl<P: Process> Daemon<P> {
             };
         }
         self.read(&cluster, (&contenders, &steps), read_at);
-        done
+        match done {
+            // The cluster is reachable, and its health names the denied znode.
+            Err(problem) if problem.kind == Kind::Denied && self.known.unread().is_some() => {
+                self.process.record(Progress::Unreadable(&problem));
+                Ok(Ending::Failed)
+            }
+            done => done,
+        }
     }
 
     async fn open(&self, cancel: &CancelOf<P>) -> Result<ConnectionOf<P>, Problem> {

@@ -10,7 +10,7 @@ use crate::report::problem::Problem;
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn read(session: &impl ClusterClient) -> Result<FollowUps, Problem> {
+pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> {
     let (mut stored, mut records) = (FollowUps::default(), Vec::new());
     for name in session.children(OWN_PATH).await? {
         let path = format!("{OWN_PATH}/{name}");

@@ -10,7 +10,7 @@ use crate::model::pauses::Pause;
 use crate::model::remedy::Inspect;
 use crate::operation::Depth;
 use crate::report::drift::Compared;
-use crate::report::problem::{Kind, Problem};
+use crate::report::problem::Problem;
 
 /// Reads the cluster's state as far as ACLs permit, and the candidates of a lock.
 ///
@@ -33,26 +33,29 @@ pub async fn look<C: ClusterClient>(
     Ok((cluster, contenders))
 }
 
-/// Reads the active pauses. Returns none if ACLs forbid reading them.
+/// Reads the active pauses. Returns `None` if ACLs forbid reading them.
 ///
 /// # Errors
 /// Fails on invalid data or a lost session.
-pub async fn pauses(session: &impl ClusterClient) -> Result<Vec<Pause>, Problem> {
+pub async fn pauses(session: &impl ClusterClient) -> Result<Option<Vec<Pause>>, Problem> {
     match super::pauses::pauses(session).await {
-        Ok(pauses) => Ok(pauses.lasting(session.time()).cloned().collect()),
-        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(Vec::new()),
+        Ok(pauses) => Ok(Some(pauses.lasting(session.time()).cloned().collect())),
+        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(None),
         Err(problem) => Err(problem),
     }
 }
 
-/// Reads the owed and failed steps. Returns none if ACLs forbid reading them.
+/// Reads the owed and failed steps. If ACLs forbid that, the result only names the denied znode.
 ///
 /// # Errors
 /// Fails on a lost session.
-pub async fn follow_ups(session: &impl ClusterClient) -> Result<FollowUps, Problem> {
+pub async fn follow_ups<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem> {
     match super::follow_ups::read(session).await {
-        Err(problem) if problem.kind == Kind::Denied => Ok(FollowUps::default()),
-        read => read,
+        Err(error) if C::is_denied(&error) => Ok(FollowUps {
+            denied: C::denied_path(&error).map(ZnodePath::spelled),
+            ..FollowUps::default()
+        }),
+        read => Ok(read?),
     }
 }
 

@@ -62,7 +62,9 @@ impl<'a, S: Service> Watch<'a, S> {
     /// Fails if the ledger cannot be read or written, a stop fails, or the step is cancelled.
     pub async fn step(&self, link: &mut S::Connection) -> Result<WatchState, Problem> {
         let session = &link.session().clone();
-        let stored = self.unless(follow_ups::read(session)).await?;
+        let stored = self
+            .unless(async { Ok(follow_ups::read(session).await?) })
+            .await?;
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         let is_responding = seen.ledger.current_verdict().is_some_and(Verdict::is_responding);
         let can_run = self.settings.has_steps && !is_responding;

@@ -4,9 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::Code;
-use crate::model::Revision;
-use crate::model::cluster::ClusterState;
-use crate::model::pauses::{Hold, Pause};
+use crate::model::cluster::{ClusterState, denial};
+use crate::model::pauses::{Hold, PAUSES_PATH, Pause};
+use crate::model::{Revision, ZnodePath};
 use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
 use crate::report::ending::Ending;
 use crate::report::reading::ReadingReport;
@@ -56,6 +56,8 @@ pub struct Observations {
     pub leader: Option<String>,
     /// The temporary pauses of automatic syncs and self-healing.
     pub pauses: Vec<Pause>,
+    /// Why the pauses cannot be read.
+    pub pause_failure: Option<String>,
     /// Since when git has been unreachable, as RFC 3339, and why.
     pub git_failure: Option<(String, String)>,
 }
@@ -143,6 +145,14 @@ impl Observations {
         (look.codes.is_empty() || !look.codes.iter().all(is_gone)).then_some(look)
     }
 
+    /// Records the active pauses; `None` if ACLs forbid reading them, in which case the previous pauses stay.
+    pub fn note_pauses(&mut self, pauses: Option<Vec<Pause>>) {
+        match pauses {
+            Some(pauses) => (self.pauses, self.pause_failure) = (pauses, None),
+            None => self.pause_failure = denial(&[ZnodePath::fixed(PAUSES_PATH)]),
+        }
+    }
+
     /// Records the stage's decision about the cluster's next commit and later commits.
     pub fn note_outlook(&mut self, outlook: &ClusterDecision) {
         let unapproved = outlook
@@ -168,6 +178,18 @@ impl Observations {
     /// Returns the last reading.
     pub(super) fn reading(&self) -> Option<&ReadingReport> {
         self.cluster.as_ref().map(|(reading, _)| reading)
+    }
+
+    /// Returns why the health is unknown, if a znode that it depends on cannot be read.
+    pub fn unread(&self) -> Option<String> {
+        let reading = self.reading()?;
+        let reasons = [
+            &self.watch_failure,
+            &reading.hosts_unknown,
+            &reading.steps_unknown,
+            &self.pause_failure,
+        ];
+        reasons.into_iter().flatten().next().cloned()
     }
 
     /// Returns whether a sync would deploy another commit. A commit with the same tree as the deployed commit counts as

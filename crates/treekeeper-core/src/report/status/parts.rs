@@ -122,7 +122,7 @@ pub enum HealthReason {
     /// The commit is in its health period or its soak.
     Watching,
     NeverSynced,
-    /// A reload has no verdict, a verdict is overdue, or the verdicts or the state cannot be read.
+    /// A reload has no verdict, a verdict is overdue, or the verdicts, the state, the pauses or a host cannot be read.
     #[serde(other)]
     NoVerdict,
 }
@@ -148,7 +148,7 @@ pub enum Condition {
     Pending,
     /// Other clients have changed the tree since the commit was deployed.
     Drifted,
-    /// The tree could not be compared with the deployed commit, or a reload has no verdict. Without ZooKeeper, it replaces every state.
+    /// The tree could not be compared with the deployed commit, or the health is unknown. Without ZooKeeper, it replaces every state.
     Unknown,
     /// Hosts are converging on the deployed commit, or a reload is running.
     Converging,
@@ -339,8 +339,7 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
         (
             HealthReason::NoVerdict,
             known
-                .watch_failure
-                .clone()
+                .unread()
                 .or(steps.owed.clone().filter(|_| steps.is_delayed))
                 .or(in_state(VerdictState::Watching).filter(|_| verdict.is_some_and(|it| it.overdue))),
         ),

@@ -405,7 +405,7 @@ impl ClusterService {
                     let hint = |hold: HoldReport| {
                         Line::Hint(format!("`{}` ends the pause of {}", hold.command, hold.text))
                     };
-                    pauses.iter().map(HoldReport::of).map(hint).collect()
+                    pauses.iter().flatten().map(HoldReport::of).map(hint).collect()
                 }
                 _ => Vec::new(),
             }

@@ -23,7 +23,7 @@ use super::{ClusterService, FleetFacts, Run, StageGates};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
 use crate::app::operate::{ledger, pause};
-use crate::app::problem::Problem;
+use crate::app::problem::{Kind, Problem};
 use crate::app::promotion::grant::{check_stages, commit_named};
 use crate::app::promotion::trees::TreeReader;
 use crate::app::repository::Repository;
@@ -214,8 +214,8 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
         let service = match &member.unreachable {
-            Some(why) => Err(Problem::error(why)),
-            None => ClusterService::of_member(settings, repository),
+            Some(why) if !member.is_denied => Err(Problem::error(why)),
+            _ => ClusterService::of_member(settings, repository),
         };
         let service = service.map(|it| {
             it.in_stage(settings, facts.clone())
@@ -366,6 +366,7 @@ pub(super) async fn members(
             },
             Err(problem) => Member {
                 unreachable: Some(problem.message().to_owned()),
+                is_denied: problem.kind == Kind::Denied,
                 ..member
             },
         }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::{Revision, utc};
+use treekeeper_core::model::pauses::PAUSES_PATH;
+use treekeeper_core::model::{Revision, ZnodePath, utc};
 use treekeeper_core::operation::{Mode, Timestamp};
 use treekeeper_core::promotion::SyncTarget;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
@@ -91,7 +92,11 @@ impl ClusterService {
             None => None,
         };
         let (mut cluster, contenders) = status::look(session, self.lock).await?;
-        known.pauses = status::pauses(session).await?;
+        let pauses = status::pauses(session).await?;
+        cluster
+            .denied
+            .extend(pauses.is_none().then(|| ZnodePath::fixed(PAUSES_PATH)));
+        known.note_pauses(pauses);
         if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
             memory.compare(&mut cluster);
         }

@@ -74,18 +74,22 @@ pub trait Client {
         }
     }
 
-    /// Reads the data of small znodes in one request; one that is absent or may not be read has none.
-    async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Vec<u8>; N], Self::Error> {
+    /// Reads the data of small znodes in one request; one that is absent is empty, and one that may not be read is `None`.
+    async fn get_all_permitted<const N: usize>(
+        &self,
+        paths: [&str; N],
+    ) -> Result<[Option<Vec<u8>>; N], Self::Error> {
         let ask = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
         let found = match self.ask(&ask).await? {
             ZkReply::Found(found) if found.len() == N => found,
             heard => return Err(refusal(self, &ask, heard)),
         };
-        let mut all = [const { Vec::new() }; N];
+        let mut all = [const { Some(Vec::new()) }; N];
         for (data, found) in all.iter_mut().zip(found) {
             match found {
-                Found::Data(bytes, _) => *data = bytes.to_vec(),
-                Found::Refused(cause) if cause != OpFault::NoAuth => {
+                Found::Data(bytes, _) => *data = Some(bytes.to_vec()),
+                Found::Refused(OpFault::NoAuth) => *data = None,
+                Found::Refused(cause) => {
                     return Err(refusal(self, &ask, ZkReply::Refused(None, cause)));
                 }
                 _ => {}

@@ -44,27 +44,33 @@ pub async fn update(
 /// Returns the subtrees whose healing is paused.
 ///
 /// # Errors
-/// Fails on a lost session.
+/// Fails on invalid data, NoAuth or a lost session.
 pub async fn paused(session: &impl ClusterClient) -> Result<Vec<ZnodePath>, Problem> {
-    let [pauses] = session.get_all_permitted([PAUSES_PATH]).await?;
-    Ok(heal_paused_paths(&pauses, session.time()))
+    Ok(heal_paused_paths(&pauses(session).await?, session.time()))
 }
 
-/// Returns the subtrees whose healing is paused or contested: a daemon's syncs leave their drift alone.
+/// The subtrees whose drift a sync leaves alone.
+pub struct Held {
+    /// The subtrees whose healing is paused or contested.
+    pub paths: Vec<ZnodePath>,
+    /// Whether ACLs forbid reading the pauses, so that `paths` omits them.
+    pub is_denied: bool,
+}
+
+/// Returns the subtrees whose healing is paused or contested.
 ///
 /// # Errors
 /// Fails on a lost session.
-pub async fn held(session: &impl ClusterClient) -> Result<Vec<ZnodePath>, Problem> {
+pub async fn held(session: &impl ClusterClient) -> Result<Held, Problem> {
     let [pauses, heals] = session.get_all_permitted([PAUSES_PATH, HEALS_PATH]).await?;
-    Ok([
-        heal_paused_paths(&pauses, session.time()),
-        Heals::contested(&heals, session.time()),
-    ]
-    .concat())
+    let is_denied = pauses.is_none();
+    let pauses = Pauses::read(&pauses.unwrap_or_default()).unwrap_or_default();
+    let mut paths = heal_paused_paths(&pauses, session.time());
+    paths.extend(Heals::contested(&heals.unwrap_or_default(), session.time()));
+    Ok(Held { paths, is_denied })
 }
 
-fn heal_paused_paths(pauses: &[u8], now: Timestamp) -> Vec<ZnodePath> {
-    let pauses = Pauses::read(pauses).unwrap_or_default();
+fn heal_paused_paths(pauses: &Pauses, now: Timestamp) -> Vec<ZnodePath> {
     let all = pauses.healing_until(now).map(|_| ZnodePath::root());
     pauses.heal_paused_paths(now).into_iter().chain(all).collect()
 }

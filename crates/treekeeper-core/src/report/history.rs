@@ -18,6 +18,9 @@ pub struct HistoryReport {
     /// The numbers of backups whose entries have left the history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub older_backups: Vec<u64>,
+    /// Why it is unknown which reloads and commands have failed, if ACLs hide that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures_unknown: Option<String>,
 }
 
 /// One entry of the history.
@@ -142,6 +145,7 @@ impl HistoryReport {
         HistoryReport {
             deployments,
             older_backups: Vec::new(),
+            failures_unknown: None,
         }
     }
 
@@ -177,6 +181,11 @@ impl HistoryReport {
                 }
             }
         }
+        text.extend(
+            self.failures_unknown
+                .iter()
+                .map(|why| format!("(failed reloads are not listed: {why})\n")),
+        );
         if !self.older_backups.is_empty() {
             let numbers: Vec<String> = self.older_backups.iter().rev().map(u64::to_string).collect();
             text.push_str(&format!(

@@ -127,6 +127,15 @@ pub fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Find
     )
 }
 
+/// Reports the hosts and roster entries that ACLs hide.
+pub fn unread_hosts(cluster: &ClusterReading) -> Option<Finding> {
+    Some(Finding::fail(
+        "hosts",
+        cluster.hosts_unknown()?,
+        "grant read permission to treekeeper's identity; until then, the hosts do not count as converged",
+    ))
+}
+
 /// Checks whether other clients may change the znodes that syncs write.
 pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
     if reach.open.is_empty() {

@@ -261,6 +261,9 @@ async fn permissions(
     } else {
         cluster::reach(&reach, &cluster.hosts_path, managed.len())
     });
+    findings.extend(cluster::unread_hosts(
+        &zk::read_cluster(session, Depth::Permitted).await?,
+    ));
     findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
     // Only a syncer can read every ACL.
     let configured = subject.hardening.as_ref().filter(|_| !is_reader);

@@ -7,6 +7,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::backup::PartName;
+use treekeeper_core::model::cluster::denial;
 use treekeeper_core::model::history::HistoryRecord;
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
@@ -35,10 +36,11 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
     report.older_backups = older.into_iter().collect();
-    let log = status::follow_ups(session).await?.log;
+    let steps = status::follow_ups(session).await?;
+    report.failures_unknown = denial(steps.denied.as_slice());
     for deployment in &mut report.deployments {
         if let Deployment::Known(known) = deployment {
-            known.note_failures(&log);
+            known.note_failures(&steps.log);
         }
     }
     Ok(report)

@@ -108,6 +108,8 @@ fn a_rate_limit_is_waited_out() {
     ] {
         let server = Receiver::start(&[Reply::Full(head, "API rate limit exceeded"), Reply::Status(201)]);
         let desk = desk("github", &server);
+        // A slow sync would report a pending status first, which the next status replaces.
+        desk.treekeeper.run(&["sync"]).expect(0);
         let began = Instant::now();
         let (_daemon, _) = desk.serve(&["--poll", "1s"]);
         let received = server.wait_for(2);

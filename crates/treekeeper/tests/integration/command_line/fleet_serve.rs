@@ -8,7 +8,7 @@ use crate::support::fleet::{Fleet, SECRET};
 use crate::support::other_client::OtherClient;
 use crate::support::server::Server;
 
-fn hook(address: &str) {
+pub fn hook(address: &str) {
     let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
     assert_eq!(request(address, &head, "{}").0, 202);
 }

@@ -128,6 +128,7 @@ mod transport;
 mod unchanged;
 mod units;
 mod unreadable;
+mod unreadable_hosts;
 mod validate;
 mod validation_rules;
 mod webhooks;

@@ -14,7 +14,7 @@ use crate::support::scene::LOCK;
 
 const GOOD: &str = "/a\n  n = 1\n  /b\n";
 
-fn theirs() -> [Acl; 1] {
+pub fn theirs() -> [Acl; 1] {
     [Acl::new(Permissions::ALL, "digest", "ada:none")]
 }
 
@@ -131,4 +131,19 @@ fn an_unreadable_znode_that_appears_under_a_daemon_is_found_without_a_rescan() {
     create_unreadable(&desk.session, "/a/b/hidden", CreateMode::Persistent);
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
     assert!(state(&address)["problems"].to_string().contains("/a/b/hidden"));
+}
+
+#[test]
+fn a_replica_that_may_not_be_elected_shows_the_pauses() {
+    let desk = Desk::new();
+    desk.treekeeper.run(&["sync"]).expect(0);
+    desk.treekeeper
+        .run(&["pause", "--sync", "--until", "1h"])
+        .expect(0);
+    create_unreadable(&desk.session, "/treekeeper/leader", CreateMode::Persistent);
+    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    waiting::wait("the pause", || {
+        let status = state(&address);
+        status["state"] == "paused" && status["is_leader"] == false
+    });
 }

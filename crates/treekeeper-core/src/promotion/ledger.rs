@@ -84,8 +84,8 @@ pub struct Verdict {
     /// The reload or required command that must succeed before the commit can pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owed: Option<String>,
-    /// Why the healthy time does not count: the znodes that no longer hold the commit's data, or why they cannot be
-    /// compared.
+    /// Why the healthy time does not count: the znodes that no longer hold the commit's data, or why they or the
+    /// hosts cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub differs: Option<String>,
     /// Whether the stage's timeout has expired without a verdict.

@@ -81,6 +81,9 @@ pub struct KnownDeployment {
     /// Why reloads or `[[after_sync]]` commands failed after the deployment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<String>,
+    /// Why the failures are unknown, if ACLs hide them; only for a single entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures_unknown: Option<String>,
     #[serde(skip)]
     sync_id: String,
 }
@@ -221,6 +224,7 @@ impl KnownDeployment {
             interrupted: entry.interrupted,
             backup: Vec::new(),
             failures: Vec::new(),
+            failures_unknown: None,
             sync_id: entry.sync_id.clone(),
         }
     }
@@ -246,6 +250,11 @@ impl KnownDeployment {
         [self.sum()]
             .into_iter()
             .chain(self.failures.iter().map(|why| format!("Afterwards, {why}.")))
+            .chain(
+                self.failures_unknown
+                    .iter()
+                    .map(|why| format!("Failed reloads are not listed: {why}.")),
+            )
             .chain(self.losses().map(|loss| format!("It {loss}.")))
             .chain(self.backup_lines())
             .map(|line| line + "\n")

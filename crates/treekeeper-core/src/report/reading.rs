@@ -209,6 +209,10 @@ impl ReadingReport {
     /// Adds the verdicts.
     pub fn with_ledger(mut self, ledger: Option<Arc<Ledger>>) -> ReadingReport {
         (self.verdict, self.ledger) = (ledger.as_ref().and_then(|it| it.latest().cloned()), ledger);
+        let is_waiting = |it: &&mut Verdict| it.state == VerdictState::Watching && it.failures == 0;
+        if let Some(verdict) = self.verdict.as_mut().filter(is_waiting) {
+            verdict.differs = verdict.differs.take().or(self.hosts_unknown.clone());
+        }
         self.failed_deploy = self.failed_deploy_before(None);
         self
     }

@@ -87,9 +87,9 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
         .with_remedy(Inspect::History)
     })?;
     chosen.secret = zk::decrypted(session).await?;
-    chosen
-        .deployment
-        .note_failures(&status::follow_ups(session).await?.log);
+    let steps = status::follow_ups(session).await?;
+    chosen.deployment.note_failures(&steps.log);
+    chosen.deployment.failures_unknown = denial(steps.denied.as_slice());
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
         let saved = zk::read_index(session, &stored, number)

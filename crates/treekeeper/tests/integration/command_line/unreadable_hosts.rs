@@ -124,12 +124,14 @@ fn the_health_is_unknown_without_any_of_its_records() {
         let path = format!("/treekeeper/{name}");
         hide(&scene.session, &path);
         assert_unknown(&scene, &path);
-        let history = scene.treekeeper.stdout(&["history"]);
-        assert_eq!(
-            history.contains("failed reloads are not listed"),
-            name == "follow-up-failures",
-            "{history}"
-        );
+        for command in [&["history"][..], &["history", "show", "1"]] {
+            let history = scene.treekeeper.stdout(command);
+            assert_eq!(
+                history.contains("reloads are not listed"),
+                name == "follow-up-failures",
+                "{history}"
+            );
+        }
         reveal(&scene.session, &path);
     }
     // The host's own znode shows that it has converged.
@@ -154,6 +156,12 @@ fn no_commit_passes_while_the_roster_is_unreadable() {
         assert!(
             said.contains("timed out after 2 s: no permission to read /treekeeper/roster"),
             "{said}"
+        );
+        let status = scene.treekeeper.stdout(&["status"]);
+        assert_eq!(
+            status.contains("has not passed: no permission to read"),
+            health == HEALTH,
+            "{status}"
         );
         reveal(&scene.session, "/treekeeper/roster");
         scene.treekeeper.run(&["sync", "--wait"]).expect(0);

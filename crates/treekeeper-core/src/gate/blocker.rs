@@ -1,0 +1,256 @@
+//! The reasons why a sync may not continue, with their wording, codes and remedies.
+
+use super::{Absence, Conflicts, Relation, Withheld};
+use crate::code::Code;
+use crate::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
+use crate::model::protect::Protection;
+use crate::model::remedy::{LiftBlocker, Remedy};
+use crate::model::{ClusterVersion, Revision, ZnodePath, printable};
+use crate::plan::acls::AclFault;
+use crate::plan::configsets::BrokenConfigset;
+use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
+
+/// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Blocker {
+    /// An operator, or an agent, stopped the cluster.
+    #[error("the cluster is stopped{}", stop(note.as_deref(), since.as_deref()))]
+    Stopped {
+        /// By whom, since when and why, if treekeeper's own `stop` was used; safe to print.
+        note: Option<String>,
+        /// When `/hosts` was last written, if that was read; RFC 3339.
+        since: Option<String>,
+        /// The hosts that report an error, as far as they were read.
+        hosts: Vec<FailingHost>,
+    },
+    /// A host has not reached the version that it should run.
+    #[error("host {host} has not converged ({} -> {expected})", shown(actual.as_ref()))]
+    NotConverged {
+        host: String,
+        /// The version that the host reports, if any.
+        actual: Option<ClusterVersion>,
+        /// The version in `/hosts`.
+        expected: ClusterVersion,
+    },
+    /// Hosts are missing.
+    #[error("{0}")]
+    Absent(Absence),
+    /// The deployed commit is not an ancestor of the new one.
+    #[error("{}", history(*relation, deployed, target))]
+    History {
+        relation: Relation,
+        deployed: Revision,
+        target: Revision,
+    },
+    /// The tree was deployed from another repository.
+    #[error(
+        "this tree was deployed from another repository (root commit {recorded:.12}, this one has {ours:.12})"
+    )]
+    OtherRepository {
+        /// Root commit in the state.
+        recorded: Revision,
+        /// Root commit of the configured repository.
+        ours: Revision,
+    },
+    /// The tree was deployed from the same repository, but with other settings for reading its files.
+    #[error("earlier syncs of this tree read {}, but this one would read {}", recorded.against(ours).0, recorded.against(ours).1)]
+    OtherMeaning {
+        /// The settings recorded in the state.
+        recorded: Meaning,
+        /// The configured settings.
+        ours: Meaning,
+    },
+    /// The cluster is held at a commit.
+    #[error("the cluster is pinned {}", pin.reported())]
+    Pinned { pin: Pin },
+    /// The syncer before used another lock, so that the two would not exclude each other.
+    #[error("earlier syncs of this tree took {}, but this one would take {}", recorded.locks(), ours.locks())]
+    OtherLock {
+        /// The style in the state.
+        recorded: LockStyle,
+        /// The configured style.
+        ours: LockStyle,
+    },
+    /// The hosts of the cluster are at another node than the configured one.
+    #[error("this cluster keeps its hosts at {recorded}, but this configuration uses {ours}")]
+    OtherHosts {
+        /// The node in the state.
+        recorded: HostsPath,
+        /// The configured node.
+        ours: HostsPath,
+    },
+    /// The commit has no tree files at all, and the roots of earlier ones would be pruned.
+    #[error("the commit has no tree files, so pruning would delete everything that earlier commits \
+         defined: {roots} top-level znode{}", if *roots == 1 { "" } else { "s" })]
+    NoFiles {
+        /// How many top-level znodes earlier commits defined.
+        roots: usize,
+    },
+    /// The plan deletes protected znodes.
+    #[error(
+        "the plan deletes {}{}, protected by {} {}",
+        printable(path),
+        others(*more),
+        printable(protection.glob.as_str()),
+        protection.protected_by
+    )]
+    Protected {
+        /// The first znode.
+        path: String,
+        /// How many more the same glob protects.
+        more: usize,
+        protection: Protection,
+    },
+    /// The plan changes the own znodes of another cluster.
+    #[error(
+        "the plan changes the version or the state of another cluster, which is rooted at {}{}",
+        printable(_0.root.as_str()),
+        _0.by.as_ref().map(|by| format!(" and was last synced by {}", printable(by))).unwrap_or_default()
+    )]
+    OtherCluster(NestedCluster),
+    /// The plan would break a Solr collection.
+    #[error("{0}")]
+    ConfigsetInUse(BrokenConfigset),
+    /// The plan deletes more than the policy allows.
+    #[error("{0}")]
+    TooManyDeletes(OverBudget),
+    /// The plan deletes undefined znodes below top-level znodes that were never synced.
+    #[error("{0}")]
+    NotTakenOver(TakeoverLosses),
+    /// The plan overwrites drift at these znodes, under `on_drift = "refuse"`.
+    #[error("the sync would overwrite drift at {}{}", _0.first().map(|it| printable(it.as_str())).unwrap_or_default(), others(_0.len().saturating_sub(1)))]
+    Drift(Vec<ZnodePath>),
+    /// The plan undoes writes of other clients, under `on_drift = "never-overwrite"`.
+    #[error("{0}")]
+    Conflict(Conflicts),
+    /// A daemon cannot back up the znodes that the plan overwrites.
+    #[error("the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}", if *znodes == 1 { "" } else { "s" })]
+    NoBackup { znodes: usize, why: String },
+    /// An ACL is refused; `more` further znodes have a fault of the same kind.
+    #[error("{fault}{}", likewise(*more))]
+    Acl { fault: AclFault, more: usize },
+    /// The commit has failed here before, or its stage may not deploy it yet.
+    #[error("{}", _0.why)]
+    Withheld(Withheld),
+    /// A command of `[[before_sync]]` did not succeed.
+    #[error("the [[before_sync]] command {program} {how}")]
+    Vetoed {
+        program: String,
+        /// How the command ended, as the end of a sentence.
+        how: String,
+        /// The end of the command's output, safe to print.
+        output: Vec<String>,
+    },
+}
+
+fn likewise(more: usize) -> String {
+    match more {
+        0 => String::new(),
+        more => format!(" (and {more} more like it)"),
+    }
+}
+
+fn others(more: usize) -> String {
+    match more {
+        0 => String::new(),
+        1 => " and 1 more znode".to_owned(),
+        more => format!(" and {more} more znodes"),
+    }
+}
+
+fn stop(note: Option<&str>, since: Option<&str>) -> String {
+    match (note, since) {
+        (Some(note), _) => format!(" {note}"),
+        (None, Some(since)) => format!(" since {since}, by a host or by hand"),
+        (None, None) => ", by a host or by hand".to_owned(),
+    }
+}
+
+fn shown(version: Option<&ClusterVersion>) -> String {
+    version.map_or_else(|| "no version".to_owned(), ToString::to_string)
+}
+
+fn history(relation: Relation, deployed: &Revision, target: &Revision) -> String {
+    match relation {
+        Relation::Backward => format!("{target:.12} is older than the deployed commit {deployed:.12}"),
+        Relation::Unknown => {
+            format!("the deployed commit {deployed:.12} is not in the repository: history was rewritten")
+        }
+        Relation::Diverged | Relation::Same | Relation::Forward => {
+            format!(
+                "history was rewritten: {target:.12} does not descend from the deployed commit {deployed:.12}"
+            )
+        }
+    }
+}
+
+impl Blocker {
+    /// Returns the code for `explain`.
+    pub fn code(&self) -> Code {
+        match self {
+            Blocker::Stopped { .. } => Code::STOPPED,
+            Blocker::NotConverged { .. } => Code::NOT_CONVERGED,
+            Blocker::Absent(_) => Code::MISSING_HOSTS,
+            Blocker::History { .. } => Code::HISTORY,
+            Blocker::OtherRepository { .. } => Code::OTHER_REPOSITORY,
+            Blocker::OtherMeaning { .. } => Code::OTHER_MEANING,
+            Blocker::OtherLock { .. } => Code::OTHER_LOCK,
+            Blocker::OtherHosts { .. } => Code::OTHER_HOSTS,
+            Blocker::Pinned { .. } => Code::PINNED,
+            Blocker::TooManyDeletes(_) => Code::DELETE_BUDGET,
+            Blocker::NotTakenOver(_) => Code::NOT_TAKEN_OVER,
+            Blocker::Drift(_) => Code::DRIFT,
+            Blocker::Conflict(_) => Code::CONFLICT,
+            Blocker::NoBackup { .. } => Code::NO_BACKUP,
+            Blocker::Acl { fault, .. } => fault.code(),
+            Blocker::Vetoed { .. } => Code::BEFORE_SYNC,
+            Blocker::Withheld(Withheld {
+                lift: LiftBlocker::FailedCommit,
+                ..
+            }) => Code::FAILED_COMMIT,
+            Blocker::Withheld(_) => Code::PROMOTION,
+            Blocker::Protected { .. } => Code::PROTECTED,
+            Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
+            Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
+            Blocker::NoFiles { .. } => Code::NO_FILES,
+        }
+    }
+
+    /// Returns whether the blocker concerns hosts, which a sync need not wait for if their version does not change.
+    pub fn is_of_hosts(&self) -> bool {
+        matches!(self, Blocker::NotConverged { .. } | Blocker::Absent(_))
+    }
+
+    /// Returns the next step that lifts the blocker.
+    pub fn remedy(&self) -> Remedy {
+        match self {
+            Blocker::Stopped { .. } => LiftBlocker::Stop,
+            Blocker::NotConverged { actual: None, .. } => LiftBlocker::SilentHosts,
+            Blocker::NotConverged { .. } => LiftBlocker::Convergence,
+            Blocker::Absent(Absence::NoCanary { .. }) => LiftBlocker::Canaries,
+            Blocker::Absent(Absence::Missing(hosts)) if hosts.iter().all(|host| host.is_remembered) => {
+                LiftBlocker::MissingHosts(hosts.first().map(|host| host.name.clone()).unwrap_or_default())
+            }
+            Blocker::Absent(_) => LiftBlocker::ConfiguredHosts,
+            Blocker::History { .. } => LiftBlocker::History,
+            Blocker::OtherRepository { .. }
+            | Blocker::OtherMeaning { .. }
+            | Blocker::OtherLock { .. }
+            | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
+            Blocker::Pinned { .. } => LiftBlocker::Pin,
+            Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::NoFiles { .. } => LiftBlocker::NoFiles,
+            Blocker::OtherCluster(nested) => LiftBlocker::OtherCluster(nested.root.clone()),
+            Blocker::Protected { protection, .. } => LiftBlocker::Protection(protection.protected_by),
+            Blocker::TooManyDeletes(over) => LiftBlocker::DeleteBudget(over.allowance),
+            Blocker::NotTakenOver(unnamed) => LiftBlocker::FirstSync(unnamed.roots.clone()),
+            Blocker::Drift(_) => LiftBlocker::Drift,
+            Blocker::Conflict(conflicts) => conflicts.lift(),
+            Blocker::NoBackup { .. } => LiftBlocker::Backup,
+            Blocker::Acl { fault, .. } => fault.lift(),
+            Blocker::Vetoed { .. } => LiftBlocker::Veto,
+            Blocker::Withheld(withheld) => withheld.lift.clone(),
+        }
+        .into()
+    }
+}

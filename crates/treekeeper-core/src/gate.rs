@@ -10,7 +10,7 @@ mod hosts;
 
 use jiff::Timestamp;
 
-use crate::model::cluster::{ClusterReading, FailingHost, LockStyle, Meaning, StateReading, StopNote};
+use crate::model::cluster::{ClusterReading, FailingHost, Host, LockStyle, Meaning, StateReading, StopNote};
 use crate::model::protect::{Glob, ProtectedBy, Protection};
 use crate::model::{ClusterVersion, DataVersion, Intent, Revision, SyncGrants, utc};
 
@@ -221,11 +221,18 @@ fn unconverged(
     if policy.grants.force || is_held || expected.is(target) {
         return Vec::new();
     }
-    let lagging = hosts::lagging(reading, rules, &expected).map(|host| Blocker::NotConverged {
+    let (unread, lagging): (Vec<&Host>, Vec<&Host>) =
+        hosts::lagging(reading, rules, &expected).partition(|host| host.is_unread);
+    let lagging = lagging.into_iter().map(|host| Blocker::NotConverged {
         host: host.name.clone(),
         actual: host.version.clone(),
         expected: expected.clone(),
     });
-    let absences = rules.absences(reading, now);
-    lagging.chain(absences.into_iter().map(Blocker::Absent)).collect()
+    let unread = (!unread.is_empty()).then(|| Blocker::UnreadHosts {
+        hosts: unread.iter().map(|host| host.name.clone()).collect(),
+        denial: reading.hosts_unknown().unwrap_or_default(),
+        expected: expected.clone(),
+    });
+    let absences = rules.absences(reading, now).into_iter().map(Blocker::Absent);
+    lagging.chain(unread).chain(absences).collect()
 }

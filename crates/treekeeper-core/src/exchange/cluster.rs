@@ -381,7 +381,7 @@ impl Exchange for ReadCluster {
                             self.own.deny_hosts(path);
                         }
                     }
-                    // A link to nowhere or to an unreadable znode is no version: it must not block every sync.
+                    // A link to nowhere or to an unreadable znode must not fail the reading: `--force` passes such a host.
                     let value = answer.ok().and_then(Result::ok);
                     self.hosts[place].version = value.as_ref().map(|value| self.linked(value));
                     self.follow(link.into_followed(), linked, now)

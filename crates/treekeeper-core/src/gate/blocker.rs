@@ -32,6 +32,15 @@ pub enum Blocker {
         /// The version in `/hosts`.
         expected: ClusterVersion,
     },
+    /// ACLs hide the versions of these hosts.
+    #[error("it is unknown whether {} converged: {denial}", hosts_have(hosts))]
+    UnreadHosts {
+        hosts: Vec<String>,
+        /// The phrase that names the denied znodes.
+        denial: String,
+        /// The version in `/hosts`.
+        expected: ClusterVersion,
+    },
     /// Hosts are missing.
     #[error("{0}")]
     Absent(Absence),
@@ -143,6 +152,13 @@ pub enum Blocker {
     },
 }
 
+fn hosts_have(hosts: &[String]) -> String {
+    match hosts {
+        [host] => format!("host {host} has"),
+        hosts => format!("{} hosts have", hosts.len()),
+    }
+}
+
 fn likewise(more: usize) -> String {
     match more {
         0 => String::new(),
@@ -189,7 +205,7 @@ impl Blocker {
     pub fn code(&self) -> Code {
         match self {
             Blocker::Stopped { .. } => Code::STOPPED,
-            Blocker::NotConverged { .. } => Code::NOT_CONVERGED,
+            Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } => Code::NOT_CONVERGED,
             Blocker::Absent(_) => Code::MISSING_HOSTS,
             Blocker::History { .. } => Code::HISTORY,
             Blocker::OtherRepository { .. } => Code::OTHER_REPOSITORY,
@@ -218,7 +234,26 @@ impl Blocker {
 
     /// Returns whether the blocker concerns hosts, which a sync need not wait for if their version does not change.
     pub fn is_of_hosts(&self) -> bool {
-        matches!(self, Blocker::NotConverged { .. } | Blocker::Absent(_))
+        matches!(
+            self,
+            Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } | Blocker::Absent(_)
+        )
+    }
+
+    /// Returns a blocker for each host that has a line in the log; zc.zkdeployment had only one form of that line.
+    pub(crate) fn logged(&self) -> Vec<Blocker> {
+        match self {
+            Blocker::NotConverged { .. } => vec![self.clone()],
+            Blocker::UnreadHosts { hosts, expected, .. } => {
+                let unread = |host: &String| Blocker::NotConverged {
+                    host: host.clone(),
+                    actual: Some(ClusterVersion::Text("unknown".into())),
+                    expected: expected.clone(),
+                };
+                hosts.iter().map(unread).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// Returns the next step that lifts the blocker.
@@ -227,6 +262,7 @@ impl Blocker {
             Blocker::Stopped { .. } => LiftBlocker::Stop,
             Blocker::NotConverged { actual: None, .. } => LiftBlocker::SilentHosts,
             Blocker::NotConverged { .. } => LiftBlocker::Convergence,
+            Blocker::UnreadHosts { .. } => LiftBlocker::UnreadHosts,
             Blocker::Absent(Absence::NoCanary { .. }) => LiftBlocker::Canaries,
             Blocker::Absent(Absence::Missing(hosts)) if hosts.iter().all(|host| host.is_remembered) => {
                 LiftBlocker::MissingHosts(hosts.first().map(|host| host.name.clone()).unwrap_or_default())

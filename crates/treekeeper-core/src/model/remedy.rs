@@ -40,6 +40,8 @@ pub enum LiftBlocker {
     Convergence,
     /// Children of the hosts' znode that report no version: they may belong to another program.
     SilentHosts,
+    /// Hosts whose versions link to znodes that may not be read.
+    UnreadHosts,
     /// Missing hosts.
     MissingHosts(String),
     /// Hosts that only the configuration requires: they have never registered.

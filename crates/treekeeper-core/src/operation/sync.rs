@@ -305,11 +305,8 @@ impl Operation {
             }
             return None;
         }
-        let lagging = blockers
-            .iter()
-            .filter(|blocker| matches!(blocker, Blocker::NotConverged { .. }));
-        let events: Vec<_> = lagging.cloned().map(Event::NotConverged).collect();
-        self.output.events.extend(events);
+        let logged = blockers.iter().flat_map(Blocker::logged);
+        self.output.events.extend(logged.map(Event::NotConverged));
         self.note_missed(&blockers);
         Some(self.refuse(blockers))
     }

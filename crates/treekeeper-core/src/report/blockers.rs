@@ -79,6 +79,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         Blocker::Conflict(conflicts) => conflicts.sides.clone(),
         Blocker::Vetoed { output, .. } => output.clone(),
         Blocker::NotConverged { .. }
+        | Blocker::UnreadHosts { .. }
         | Blocker::Absent(_)
         | Blocker::Acl { .. }
         | Blocker::Withheld(_)

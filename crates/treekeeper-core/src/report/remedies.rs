@@ -65,7 +65,7 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
     let typed = command.typed();
     match (lift, command) {
         (LiftBlocker::Stop, _) => stopped(command).to_owned(),
-        (LiftBlocker::Convergence | LiftBlocker::SilentHosts | LiftBlocker::MissingHosts(_) | LiftBlocker::ConfiguredHosts | LiftBlocker::Canaries, _) => {
+        (LiftBlocker::Convergence | LiftBlocker::SilentHosts | LiftBlocker::UnreadHosts | LiftBlocker::MissingHosts(_) | LiftBlocker::ConfiguredHosts | LiftBlocker::Canaries, _) => {
             of_hosts(lift, command)
         }
         (LiftBlocker::History, _) => format!("if the history was rewritten on purpose, run `{typed} --allow-rewind`"),
@@ -114,7 +114,11 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
 }
 
 fn of_hosts(lift: &LiftBlocker, command: Command) -> String {
-    let typed = command.typed();
+    // A forced sync would deploy the newest commit instead of the rollback's target.
+    let typed = match command {
+        Command::Rollback => "treekeeper rollback REV",
+        _ => command.typed(),
+    };
     match (lift, command) {
         (LiftBlocker::Convergence, Command::Rollback) => {
             "wait until the hosts report the version, or add `--force` to roll back without them".to_owned()
@@ -127,6 +131,9 @@ fn of_hosts(lift: &LiftBlocker, command: Command) -> String {
             "if {HOSTS_PATH} belongs to another program, set `path` in [hosts] to another \
              znode; if these are hosts, start their agents, or add `--force` to `{typed}`"
         ),
+        (LiftBlocker::UnreadHosts, _) => {
+            format!("grant read permission to treekeeper's identity, or add `--force` to `{typed}`")
+        }
         (LiftBlocker::MissingHosts(first), _) => format!(
             "start their agents, remove each as with `treekeeper hosts remove {}`, or `drain` them temporarily; \
              `{typed} --force` continues without them",

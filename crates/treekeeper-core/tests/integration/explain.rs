@@ -242,7 +242,7 @@ fn version(text: &str) -> ClusterVersion {
 fn name_of(blocker: &Blocker) -> &'static str {
     match blocker {
         Blocker::Stopped { .. } => "stopped",
-        Blocker::NotConverged { .. } => "not-converged",
+        Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } => "not-converged",
         Blocker::Absent(_) => "missing-hosts",
         Blocker::History { .. } => "history",
         Blocker::OtherRepository { .. } => "other-repository",

@@ -172,9 +172,10 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
     let blockers = crate::ending::blockers(&driven.receipt).into_iter();
     for blocker in blockers.filter(|_| scene.world.below(3) == 0) {
         match blocker {
-            Blocker::Stopped { .. } | Blocker::NotConverged { .. } | Blocker::Absent(_) => {
-                ask.grants.force = true
-            }
+            Blocker::Stopped { .. }
+            | Blocker::NotConverged { .. }
+            | Blocker::UnreadHosts { .. }
+            | Blocker::Absent(_) => ask.grants.force = true,
             Blocker::History { .. } => ask.grants.rewind = true,
             Blocker::TooManyDeletes(over) => allow(&mut ask.grants, over.allowance),
             Blocker::NotTakenOver(unnamed) => allow(&mut ask.grants, unnamed.allowance()),

@@ -11,13 +11,14 @@ use treekeeper_core::exchange::{
     ZkRequest,
 };
 use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::{LiveNode, Tree, ZnodePath, Zxid};
+use treekeeper_core::model::{ZnodePath, Zxid};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::{NewAcls, wire_acl};
 use super::answer::{found, stat_of};
 use super::error::{about, op_fault};
-use super::{ExpectedChildren, ReadMethod, Session, ZkError, observe, observe_more};
+use super::read::observe_past_denials;
+use super::{ReadMethod, Session, ZkError, observe};
 
 /// The polling interval for a znode that may not be read: servers do not report its changes.
 pub(super) const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
@@ -48,9 +49,7 @@ impl Session {
                     self.ask_until(&ask, origin + deadline).await?
                 }
                 Step::Observe(scope, Need::Permitted) => {
-                    let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
-                    let tree = observe_more(self, tree, &scope, ReadMethod::Batched, &expected).await?;
-                    ZkReply::Tree(Box::new(tree))
+                    ZkReply::Tree(Box::new(observe_past_denials(self, &scope).await?))
                 }
                 Step::Observe(scope, need) => match observe(self, &scope, ReadMethod::Batched).await {
                     Ok(tree) => ZkReply::Tree(Box::new(tree)),

@@ -73,20 +73,19 @@ pub async fn observe(session: &Session, scope: &Scope, method: ReadMethod) -> Re
 /// NoAuth on `path` itself, a lost session, the request deadline.
 pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<LiveTree, ZkError> {
     let scope = Scope::new(vec![path.clone()], Vec::new());
-    let reader = reader(
-        session,
-        Tree::new(LiveNode::unread()),
-        &scope,
-        ReadMethod::Batched,
-    );
-    let reader = reader.past_denials();
-    let tree = finish(session, reader, &ExpectedChildren::default()).await?;
+    let tree = observe_past_denials(session, &scope).await?;
     if tree.find(path).is_some_and(|id| tree.content(id).is_unread()) {
         // Repeat the read to get its error.
         let read = || session.client.get_data(path.as_str());
         session.repeat("reading", path.as_str(), read).await?;
     }
     Ok(tree)
+}
+
+/// Reads `scope`; znodes that may not be read are marked as unread.
+pub(super) async fn observe_past_denials(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
+    let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    observe_more(session, tree, scope, ReadMethod::Batched, &expected).await
 }
 
 /// Reads `scope` into `tree`, which must not contain any of it yet; znodes that may not be read are marked as unread.

@@ -164,6 +164,7 @@ pub fn host(
                 Critical,
                 format!("Version mismatch (status: {version}, cluster: {wanted})"),
             ),
+            None if host.is_unread => finding(Critical, "No permission to read the version of the host"),
             None => finding(Critical, "No version information for host"),
             Some(reported) if reported != version => finding(
                 Critical,

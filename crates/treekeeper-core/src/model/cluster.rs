@@ -200,7 +200,8 @@ impl ClusterReading {
     /// has the time of the restart, not the time of the deploy.
     pub fn converged(&self) -> Option<(String, i64)> {
         let (node, version, commit) = (self.hosts_node.as_ref()?, self.version().ok()?, self.deployed()?);
-        if !version.is(&commit) || !self.hosts.iter().all(|host| host.runs(&version)) {
+        let all_run_it = self.denied_hosts.is_empty() && self.hosts.iter().all(|host| host.runs(&version));
+        if !version.is(&commit) || !all_run_it {
             return None;
         }
         let was_online = |host: &&Host| host.registered.is_some() && host.registered < node.zxid;

@@ -192,7 +192,8 @@ impl HostsReport {
             (0, _) => "No host is online".to_owned(),
             (_, None) => format!("{} with no version to deploy", counted(there, "host")),
             (_, Some(version)) if matches!(&version[..], "None" | "False") => {
-                format!("Deploys are on hold: {} waiting", counted(there, "host"))
+                let waiting = counted(there - count(HostState::Unknown), "host");
+                format!("Deploys are on hold: {waiting} waiting")
             }
             _ => format!(
                 "{} of {} converged",

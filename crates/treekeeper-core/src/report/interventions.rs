@@ -234,6 +234,9 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
         Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused) => return Vec::new(),
         Ok(expected) => expected,
     };
+    if let Some(why) = cluster.hosts_unknown() {
+        return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
+    }
     let is_behind = |host: &&Host| !host.runs(&expected);
     let behind: Vec<&Host> = cluster.hosts.iter().filter(is_behind).collect();
     let count = counted(cluster.hosts.len(), "host");

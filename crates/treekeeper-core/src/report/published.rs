@@ -3,6 +3,7 @@
 use serde::Deserialize;
 
 use super::exit::Exit;
+use super::hosts::HostState;
 use super::recovery::{FailedDeployReport, HoldReport};
 use super::status::{Health, HealthReason};
 use crate::model::cluster::{ClusterReading, Host, HostsNode};
@@ -35,6 +36,7 @@ struct PublishedHost {
     name: String,
     version: Option<String>,
     behind: bool,
+    state: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -75,12 +77,10 @@ impl Published {
                 && self.blockers.is_empty()
                 && self.state != "pending");
         let is_unfinished = |host: &MissingHost| host.deploying.as_deref() == Some(commit);
-        let unknown = self.hosts_unknown.as_deref();
-        is_there.then(|| match &self.failed_deploy {
-            Some(_) if self.state == "stopped" => HostsState::Failed(printable(&self.sentence).into_owned()),
-            _ if unknown.is_some() => {
-                HostsState::Unknown(printable(unknown.unwrap_or_default()).into_owned())
-            }
+        let has_failed = self.failed_deploy.is_some() && self.state == "stopped";
+        is_there.then(|| match &self.hosts_unknown {
+            _ if has_failed => HostsState::Failed(printable(&self.sentence).into_owned()),
+            Some(why) => HostsState::Unknown(printable(why).into_owned()),
             _ if self.version != self.commit || self.hosts.iter().any(|host| host.behind) => {
                 HostsState::Converging
             }
@@ -117,6 +117,7 @@ impl Published {
         };
         let host = |host: &PublishedHost| Host {
             name: host.name.clone(),
+            is_unread: host.state == HostState::Unknown.into_str(),
             version: host
                 .version
                 .as_deref()
@@ -137,6 +138,7 @@ mod tests {
     use strum::VariantArray;
 
     use super::*;
+    use crate::convergence::monitor;
     use crate::report::status::Condition;
 
     #[test]
@@ -146,6 +148,22 @@ mod tests {
                 serde_json::from_value(serde_json::json!({ "state": state, "later": 1 })).unwrap();
             assert_eq!(published.exit(), state.exit());
         }
+    }
+
+    #[test]
+    fn the_monitor_names_an_unreadable_host() {
+        let status = serde_json::json!({ "version": "v1", "hosts": [{ "name": "a", "state": "unknown" }] });
+        let cluster = serde_json::from_value::<Published>(status)
+            .unwrap()
+            .hosts()
+            .unwrap();
+        let thresholds = monitor::DeployThresholds {
+            warning: 1.0,
+            critical: 2.0,
+        };
+        let done = monitor::Status::parse("0 1 v1 done");
+        let found = monitor::host(&cluster, "a", done, thresholds, jiff::Timestamp::UNIX_EPOCH);
+        assert_eq!(found.text, "No permission to read the version of the host");
     }
 
     #[test]

@@ -160,7 +160,8 @@ impl ReadingReport {
             verdict: None,
             ledger: None,
             after_sync: FollowUpReport::default(),
-            failed_deploy: FailedDeploy::of(cluster).map(|failed| FailedDeployReport::of(&failed, None)),
+            failed_deploy: FailedDeploy::of(cluster)
+                .map(|failed| FailedDeployReport::of(&failed, None).with_denials(cluster)),
             state: cluster.state.state().cloned(),
             orphans: cluster
                 .state
@@ -203,7 +204,7 @@ impl ReadingReport {
         let by_verdict = || self.ledger.as_ref().filter(|_| self.stopped)?.failed_deploy();
         FailedDeploy::of(&self.cluster)
             .or_else(by_verdict)
-            .map(|failed| FailedDeployReport::of(&failed, newest))
+            .map(|failed| FailedDeployReport::of(&failed, newest).with_denials(&self.cluster))
     }
 
     /// Adds the verdicts.

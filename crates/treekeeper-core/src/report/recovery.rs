@@ -80,6 +80,21 @@ impl FailedDeployReport {
         }
     }
 
+    /// Adds to each next step that it needs the hosts' znodes that ACLs hide: even `--force` reads every host.
+    pub(super) fn with_denials(mut self, cluster: &ClusterReading) -> FailedDeployReport {
+        let denied = cluster.denied_hosts.iter();
+        let hidden: Vec<_> = denied
+            .filter(|path| path.is_within(cluster.hosts_path.path()))
+            .collect();
+        if !hidden.is_empty() {
+            let names = listed(&hidden, NAMED_MAX);
+            for step in &mut self.next_steps {
+                step.text = format!("make {} readable, then {}", printable(&names), step.text);
+            }
+        }
+        self
+    }
+
     /// Returns the commit and where it failed, as the end of a sentence.
     pub fn sentence(&self) -> String {
         format!("{}, which failed {}", short_version(&self.commit), self.place())

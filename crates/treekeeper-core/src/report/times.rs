@@ -32,7 +32,8 @@ impl Times {
 }
 
 fn converged_at(cluster: &ReadingReport) -> Option<String> {
-    if cluster.stopped || cluster.paused || cluster.hosts.iter().any(|host| host.behind) {
+    let is_unproven = cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind);
+    if cluster.stopped || cluster.paused || is_unproven {
         return None;
     }
     let reports = cluster.cluster.hosts.iter().filter_map(|host| host.modified_ms);

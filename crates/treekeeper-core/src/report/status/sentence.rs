@@ -27,7 +27,9 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
         return sentence;
     }
     let (own, message) = (&cluster.status, &sync.message);
-    let unknown = known.unread();
+    if let (Condition::Unknown, false, Some(why)) = (state, cluster.is_broken(), known.unread()) {
+        return format!("The health is unknown: {why}.");
+    }
     match (state, known.obstacle().and_then(|look| look.reasons.first())) {
         (Condition::Observing, _) if known.newest.is_some() => {
             format!("{own} The tree is being compared with the deployed commit.")
@@ -41,9 +43,6 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
         (Condition::Blocked | Condition::Stalled | Condition::Pending, _) => capitalized(message) + ".",
         (Condition::Drifted, _) => drifted(known, cluster),
         (Condition::Unknown, _) if cluster.is_broken() => own.clone(),
-        (Condition::Unknown, _) if unknown.is_some() => {
-            format!("The health is unknown: {}.", unknown.unwrap_or_default())
-        }
         (Condition::Unknown, _)
             if sync.reason == Some(SyncReason::Incomparable)
                 && cluster.drift != Drift::Unknown(UnknownDrift::NoRepository) =>

@@ -139,7 +139,7 @@ pub(crate) async fn history(
                 .max()
                 .unwrap_or(0)
                 .max(1),
-            is_converging: status.hosts.iter().any(|host| host.behind),
+            is_converging: status.hosts_unknown.is_none() && status.hosts.iter().any(|host| host.behind),
             rows,
             unreadable,
             may_go_back: may(&site, &caller, ActionKind::Rollback.role()),

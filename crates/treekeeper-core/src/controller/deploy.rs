@@ -12,12 +12,10 @@ use super::service::{Cancel, Run, Service, ServiceRules, Session, Task};
 use super::store::{ledger, pauses, status};
 use super::watch::Watch;
 use super::{admission, fleet_stop, turn};
-use crate::code::Code;
-use crate::model::pauses::PAUSES_PATH;
 use crate::model::{Intent, Revision};
 use crate::operation::{Failure, Mode, Receipt};
 use crate::promotion::{ClusterHealth, Facts, Member, SyncTarget, Wait};
-use crate::report::problem::{Kind, Problem};
+use crate::report::problem::Problem;
 
 /// Runs a sync, a rollback or a plan, after adding the pauses and the gates of verdicts and stages to the request.
 ///
@@ -194,16 +192,13 @@ async fn admit_by_cluster(
     let may_lack_stage = !knows_stage && !is_pull_request;
     let stored = OptionFuture::from(may_lack_stage.then(|| ledger::stored(session)));
     let (held, stored) = join(pauses::held(session), stored).await;
-    let held = held?;
+    let (held, pause_failure) = held?;
     // A changed ACL sends no event, so the daemon may have missed a pause since it last read the cluster.
-    if held.is_denied && request.is_of_leader && mode == Mode::Apply {
-        let failure = Failure::new(format!(
-            "no permission to read {PAUSES_PATH}, so automatic syncs count as paused"
-        ));
-        return Err(Problem::of(Kind::Denied, failure.with_code(Code::DENIED)));
+    if let Some(problem) = pause_failure.filter(|_| request.is_of_leader && mode == Mode::Apply) {
+        return Err(problem);
     }
     // An operator's repair reverts all drift, as a requested heal does.
-    request.held = Some(held.paths)
+    request.held = Some(held)
         .filter(|_| request.intent != Intent::Repair)
         .unwrap_or_default();
     if let Some(stored) = stored {

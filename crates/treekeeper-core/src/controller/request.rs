@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::gate::Admission;
 use crate::model::{Intent, OnDrift, Revision, SyncGrants, ZnodePath};
+use crate::operation::HeldDrift;
 use crate::promotion::SyncTarget;
 
 /// The parameters and permissions of one sync.
@@ -23,8 +24,7 @@ pub struct SyncRequest {
     pub on_drift: Option<OnDrift>,
     /// Znodes that the commit overwrites under every drift policy.
     pub overwrite: Vec<ZnodePath>,
-    /// Subtrees whose drift is kept under every drift policy.
-    pub held: Vec<ZnodePath>,
+    pub held: HeldDrift,
     /// Overwrites without a backup.
     pub no_backup: bool,
     /// Whether `revision` is a commit id that is read from the mirror if it is there.

@@ -74,25 +74,20 @@ pub trait Client {
         }
     }
 
-    /// Reads the data of small znodes in one request; one that is absent is empty, and one that may not be read is `None`.
-    async fn get_all_permitted<const N: usize>(
-        &self,
-        paths: [&str; N],
-    ) -> Result<[Option<Vec<u8>>; N], Self::Error> {
+    /// Reads the data of small znodes in one request. The only refusal that it returns as an answer is NoAuth.
+    async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Found; N], Self::Error> {
         let ask = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
-        let found = match self.ask(&ask).await? {
-            ZkReply::Found(found) if found.len() == N => found,
+        let all: [Found; N] = match self.ask(&ask).await? {
+            ZkReply::Found(found) => found
+                .try_into()
+                .map_err(|found| refusal(self, &ask, ZkReply::Found(found)))?,
             heard => return Err(refusal(self, &ask, heard)),
         };
-        let mut all = [const { Some(Vec::new()) }; N];
-        for (data, found) in all.iter_mut().zip(found) {
-            match found {
-                Found::Data(bytes, _) => *data = Some(bytes.to_vec()),
-                Found::Refused(OpFault::NoAuth) => *data = None,
-                Found::Refused(cause) => {
-                    return Err(refusal(self, &ask, ZkReply::Refused(None, cause)));
-                }
-                _ => {}
+        for found in &all {
+            if let Found::Refused(cause) = found
+                && *cause != OpFault::NoAuth
+            {
+                return Err(refusal(self, &ask, ZkReply::Refused(None, cause.clone())));
             }
         }
         Ok(all)

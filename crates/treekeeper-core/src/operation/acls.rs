@@ -316,7 +316,7 @@ impl Operation {
             selection: match (&self.goal, self.context.acl.mode, &self.options.reverts) {
                 (Goal::Sync, AclMode::Report, _) => AclSelection::Nothing,
                 (_, _, Some(marks)) => AclSelection::Only(marks),
-                (_, _, None) => AclSelection::Except(&self.options.held),
+                (_, _, None) => AclSelection::Except(&self.options.held.paths),
             },
             secret: &plan.secret,
         };

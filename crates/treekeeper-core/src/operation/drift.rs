@@ -43,7 +43,7 @@ impl Operation {
             return;
         };
         let (options, mode) = (&self.options, self.on_drift());
-        if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.is_empty() {
+        if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
             return;
         }
         let (desired, earlier) = (&self.planned_tree(desired), self.earlier_trees());
@@ -56,8 +56,8 @@ impl Operation {
             plan.revert_only(marks);
         } else if mode == OnDrift::NeverOverwrite {
             self.spare_other_writes(plan, commits, live);
-        } else if !earlier.is_empty() && (keeps || !options.held.is_empty()) {
-            let is_held = |path: &ZnodePath| keeps || options.held.iter().any(|held| path.is_within(held));
+        } else if !earlier.is_empty() && (keeps || !options.held.paths.is_empty()) {
+            let is_held = |path: &ZnodePath| keeps || options.held.contains(path);
             plan.keep_drift(|path| {
                 is_held(path) && !commits.change(path) && !options.overwrite.contains(path)
             });
@@ -84,20 +84,30 @@ impl Operation {
         }
     }
 
-    /// Warns if drift cannot be told from the commit's changes, so that `on_drift` has no effect.
+    /// Warns if drift cannot be told from the commit's changes, so that `on_drift` and pauses have no effect, or if the
+    /// pauses are unknown.
     pub(super) fn warn_of_unknown_drift(&mut self, plan: &Plan) {
-        let spares = matches!(self.on_drift(), OnDrift::Keep | OnDrift::Refuse) && !plan.changes.is_empty();
-        let Some(deployed) = self
-            .cluster
-            .deployed()
-            .filter(|_| spares && self.earlier_trees().is_empty())
-        else {
+        let (mode, held) = (self.on_drift(), &self.options.held);
+        let Some(deployed) = self.cluster.deployed() else {
             return;
         };
-        let mode = self.on_drift().into_str();
-        let warning = format!(
-            "on_drift = \"{mode}\" does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
-        );
+        let is_held = plan.changes.iter().any(|change| held.contains(change.path()));
+        let guard = match mode {
+            OnDrift::Keep | OnDrift::Refuse if !plan.changes.is_empty() => {
+                Some(format!("on_drift = \"{}\"", mode.into_str()))
+            }
+            OnDrift::Overwrite if is_held => Some("a pause of self-healing".to_owned()),
+            _ => None,
+        };
+        let warning = match (guard.filter(|_| self.earlier_trees().is_empty()), &held.unknown) {
+            (Some(guard), _) => format!(
+                "{guard} does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
+            ),
+            (None, Some(why)) => {
+                format!("self-healing counts as paused everywhere, so only the commit's changes apply: {why}")
+            }
+            (None, None) => return,
+        };
         self.receipt.warn_once(warning);
     }
 

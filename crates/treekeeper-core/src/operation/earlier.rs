@@ -129,7 +129,7 @@ impl Operation {
             return None;
         }
         let only_creates = plan.counts().create == plan.changes.len();
-        let overwrites = self.on_drift() == OnDrift::Overwrite && options.held.is_empty();
+        let overwrites = self.on_drift() == OnDrift::Overwrite && options.held.paths.is_empty();
         let is_plain = plan.changes.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
         if is_plain && plan.denied.is_empty() && !self.has_owned_files() {
             return None;

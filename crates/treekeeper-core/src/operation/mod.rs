@@ -72,7 +72,7 @@ pub use follow_up::FollowUpRules;
 pub use held::LockHeld;
 pub use hooks::{ApprovalRequest, Hook};
 pub use known::KnownCommits;
-pub use options::{CommitChoice, Context, Edit, EditOptions, Mode, Restore, SyncOptions};
+pub use options::{CommitChoice, Context, Edit, EditOptions, HeldDrift, Mode, Restore, SyncOptions};
 pub use outcome::{Event, FollowUp, FollowUpEnd, Outcome, Receipt};
 pub use refusal::{CheckOutcome, Refusal};
 pub use restricted::Restricted;

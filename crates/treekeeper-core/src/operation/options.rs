@@ -33,8 +33,7 @@ pub struct SyncOptions {
     pub is_on_drift_default: bool,
     /// Znodes at which the commit wins, regardless of `on_drift`.
     pub overwrite: Vec<ZnodePath>,
-    /// Subtrees whose drift is kept regardless of `on_drift`, unless the commit changes the znode.
-    pub held: Vec<ZnodePath>,
+    pub held: HeldDrift,
     /// Whether the plan only lists drift, so that no backup of it is announced.
     pub is_comparison: bool,
     /// Top-level znodes in which undefined znodes may be deleted, although no sync has managed them so far.
@@ -56,6 +55,34 @@ impl SyncOptions {
     /// Returns the settings that determine how a commit's files are read.
     pub(super) fn meaning(&self) -> Meaning {
         Meaning::new(&self.path, self.rules.overlay).with_mounts(self.rules.mounts.clone())
+    }
+}
+
+/// The drift that a sync keeps regardless of `on_drift`, unless the commit changes the znode.
+#[derive(Clone, Debug, Default)]
+pub struct HeldDrift {
+    /// The subtrees whose healing is paused or contested.
+    pub paths: Vec<ZnodePath>,
+    /// Why those subtrees are unknown; `paths` then covers the whole tree.
+    pub(super) unknown: Option<String>,
+}
+
+impl HeldDrift {
+    /// Holds the drift in these subtrees.
+    pub fn at(paths: Vec<ZnodePath>) -> HeldDrift {
+        HeldDrift { paths, unknown: None }
+    }
+
+    /// Holds all drift, because any of it may be a hotfix under a pause.
+    pub fn unknown(why: String) -> HeldDrift {
+        HeldDrift {
+            paths: vec![ZnodePath::root()],
+            unknown: Some(why),
+        }
+    }
+
+    pub(super) fn contains(&self, path: &ZnodePath) -> bool {
+        self.paths.iter().any(|held| path.is_within(held))
     }
 }
 

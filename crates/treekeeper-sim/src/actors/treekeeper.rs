@@ -11,7 +11,7 @@ use treekeeper_core::layer::{LayerLimits, merge_at};
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::{Bump, Intent, Overlay, RootScope, SyncGrants, Text, Value, ZnodePath};
 use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
-use treekeeper_core::operation::{CommitChoice, Edit, EditOptions, Mode, Operation, SyncOptions};
+use treekeeper_core::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
 use treekeeper_core::plan::{DriftFingerprint, Trim};
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::treefile::{ParseLimits, SourceFile, parse};
@@ -287,7 +287,7 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
         reverts: ask.again.as_ref().and_then(|again| again.reverts.clone()),
         is_comparison: ask.again.is_some() && mode == Mode::Plan,
         admission: ask.admission.clone(),
-        held: ask.held.clone(),
+        held: HeldDrift::at(ask.held.clone()),
         bump: scene.bump(),
         path: match ask
             .again

@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::join;
 
 use super::process::{Process, Progress, SessionOf};
-use crate::code::Code;
 use crate::controller::runtime::Runtime;
 use crate::controller::store::pauses;
 use crate::exchange::{Client, Elected};
@@ -68,17 +67,14 @@ impl<P: Process> Daemon<P> {
         let pauses = match pauses::pauses(session).await {
             Ok(pauses) => pauses,
             Err(problem) => {
-                match problem.code() {
-                    Some(Code::DENIED) => self.known.note_pauses(None),
-                    _ => self.known.pause_failure = Some(problem.message().to_owned()),
-                }
                 let until = Some(self.now() + UNREADABLE_HOLD);
                 self.handle_event(Event::Held(Holds {
                     hosts,
                     syncing: until,
                     healing: until,
                 }));
-                return self.process.record(Progress::Unreadable(&problem));
+                self.process.record(Progress::Unreadable(&problem));
+                return self.known.note_pauses(Err(problem));
             }
         };
         let moment = |until: Timestamp| -> Moment {
@@ -102,7 +98,7 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(end));
         }
         self.handle_event(Event::Held(holds));
-        self.known.note_pauses(Some(lasting));
+        self.known.note_pauses(Ok(lasting));
         self.stops = pauses.stops.into();
     }
 

@@ -2,22 +2,19 @@
 
 use crate::code::Code;
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Node, update_own};
+use crate::exchange::{Found, Node, update_own};
 use crate::model::ZnodePath;
 use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
-use crate::operation::Timestamp;
+use crate::operation::{Failure, HeldDrift, Timestamp};
 use crate::reconciler::{HEALS_PATH, Heals};
-use crate::report::problem::Problem;
+use crate::report::problem::{Kind, Problem};
 
 /// Returns the pauses of a cluster.
 ///
 /// # Errors
 /// Fails on invalid data, NoAuth or a lost session.
 pub async fn pauses(session: &impl ClusterClient) -> Result<Pauses, Problem> {
-    match session.get(PAUSES_PATH).await? {
-        Some(node) => read(&node.data),
-        None => Ok(Pauses::default()),
-    }
+    stored(session).await?
 }
 
 /// Applies `change` to the stored pauses, and returns the previous pauses.
@@ -49,25 +46,46 @@ pub async fn paused(session: &impl ClusterClient) -> Result<Vec<ZnodePath>, Prob
     Ok(heal_paused_paths(&pauses(session).await?, session.time()))
 }
 
-/// The subtrees whose drift a sync leaves alone.
-pub struct Held {
-    /// The subtrees whose healing is paused or contested.
-    pub paths: Vec<ZnodePath>,
-    /// Whether ACLs forbid reading the pauses, so that `paths` omits them.
-    pub is_denied: bool,
-}
-
-/// Returns the subtrees whose healing is paused or contested.
+/// Returns the subtrees whose healing is paused or contested, and why the pauses cannot be read, if so.
 ///
 /// # Errors
 /// Fails on a lost session.
-pub async fn held(session: &impl ClusterClient) -> Result<Held, Problem> {
+pub async fn held(session: &impl ClusterClient) -> Result<(HeldDrift, Option<Problem>), Problem> {
     let [pauses, heals] = session.get_all_permitted([PAUSES_PATH, HEALS_PATH]).await?;
-    let is_denied = pauses.is_none();
-    let pauses = Pauses::read(&pauses.unwrap_or_default()).unwrap_or_default();
-    let mut paths = heal_paused_paths(&pauses, session.time());
-    paths.extend(Heals::contested(&heals.unwrap_or_default(), session.time()));
-    Ok(Held { paths, is_denied })
+    let now = session.time();
+    let unknown = |problem: &Problem| HeldDrift::unknown(problem.message().to_owned());
+    let pauses = match pauses {
+        Found::Refused(_) => Err(denied(PAUSES_PATH)),
+        Found::Data(data, _) => read(&data),
+        _ => Ok(Pauses::default()),
+    };
+    let paused = match pauses {
+        Ok(pauses) => heal_paused_paths(&pauses, now),
+        Err(problem) => return Ok((unknown(&problem), Some(problem))),
+    };
+    let held = match heals {
+        Found::Refused(_) => unknown(&denied(HEALS_PATH)),
+        Found::Data(heals, _) => HeldDrift::at([paused, Heals::contested(&heals, now)].concat()),
+        _ => HeldDrift::at(paused),
+    };
+    Ok((held, None))
+}
+
+/// Returns the pauses, or the problem if they are denied or damaged.
+///
+/// # Errors
+/// Fails on a lost session.
+pub async fn stored<C: ClusterClient>(session: &C) -> Result<Result<Pauses, Problem>, Problem> {
+    Ok(match session.get(PAUSES_PATH).await {
+        Err(error) if C::is_denied(&error) => Err(denied(PAUSES_PATH)),
+        node => node?.map_or(Ok(Pauses::default()), |node| read(&node.data)),
+    })
+}
+
+fn denied(path: &str) -> Problem {
+    let failure = Failure::new(format!("no permission to read {path}"));
+    Problem::of(Kind::Denied, failure.with_code(Code::DENIED))
+        .with_hint("grant read permission to treekeeper's identity")
 }
 
 fn heal_paused_paths(pauses: &Pauses, now: Timestamp) -> Vec<ZnodePath> {
@@ -80,7 +98,8 @@ fn read(data: &[u8]) -> Result<Pauses, Problem> {
         Problem::error(format!("cannot read {PAUSES_PATH}: {reason}"))
             .with_code(Code::SERVER_REFUSED)
             .with_hint(format!(
-                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters"
+                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that ends \
+                 every pause, so first commit any hotfix"
             ))
     })
 }

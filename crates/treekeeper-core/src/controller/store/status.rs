@@ -33,16 +33,13 @@ pub async fn look<C: ClusterClient>(
     Ok((cluster, contenders))
 }
 
-/// Reads the active pauses. Returns `None` if ACLs forbid reading them.
+/// Returns the active pauses, or the problem if they are denied or damaged.
 ///
 /// # Errors
-/// Fails on invalid data or a lost session.
-pub async fn pauses(session: &impl ClusterClient) -> Result<Option<Vec<Pause>>, Problem> {
-    match super::pauses::pauses(session).await {
-        Ok(pauses) => Ok(Some(pauses.lasting(session.time()).cloned().collect())),
-        Err(problem) if problem.code() == Some(Code::DENIED) => Ok(None),
-        Err(problem) => Err(problem),
-    }
+/// Fails on a lost session.
+pub async fn pauses(session: &impl ClusterClient) -> Result<Result<Vec<Pause>, Problem>, Problem> {
+    let stored = super::pauses::stored(session).await?;
+    Ok(stored.map(|pauses| pauses.lasting(session.time()).cloned().collect()))
 }
 
 /// Reads the owed and failed steps. If ACLs forbid that, the result only names the denied znode.

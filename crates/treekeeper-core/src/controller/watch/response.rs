@@ -93,7 +93,7 @@ impl<S: Service> Watch<'_, S> {
             revision: Some(target.to_string()),
             is_fetched: true,
             lock_wait_min: LOCK_WAIT,
-            held: pauses::held(session).await?.paths,
+            held: pauses::held(session).await?.0,
             admission: Admission {
                 undoes: Some(failed.commit.clone()),
                 undone_syncs: syncs_since(session, target).await,

@@ -116,7 +116,7 @@ fn a_plan_that_was_applied_is_reported_so() {
     read fetch relate files read observe
     stale: the plan has already been applied: the cluster is at its commit, and the tree matches
     - /hosts: expected version OLD at data version 3, found version NEW at data version 3
-    - /a: expected data to be changed, found no change: this release or configuration reads the commit differently
+    - /a: expected data to be changed, found no change: healing is paused here, or this release or configuration reads the commit differently
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
 }

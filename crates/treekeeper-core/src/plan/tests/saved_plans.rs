@@ -303,7 +303,7 @@ fn every_kind_of_move_is_reported() {
     /a/old/below: expected data version 4 of the znode created by 0x68, found data version 5 of one created by 0x69: it was deleted and recreated
     ");
     insta::assert_snapshot!(stale(&but("/a/old/below", None)), @"/a/old/below: expected data version 4, found no znode");
-    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found no change: this release or configuration reads the commit differently");
+    insta::assert_snapshot!(stale(&but("/a", Some("{\"n\":2}"))), @"/a: expected data to be changed, found no change: healing is paused here, or this release or configuration reads the commit differently");
     let mut more = LIVE.to_vec();
     more.extend([("/a/new", ""), ("/a/old/session!", ""), ("/a/third", "")]);
     insta::assert_snapshot!(stale(&more), @"

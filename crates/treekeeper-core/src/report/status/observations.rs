@@ -4,11 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::Code;
-use crate::model::cluster::{ClusterState, denial};
-use crate::model::pauses::{Hold, PAUSES_PATH, Pause};
-use crate::model::{Revision, ZnodePath};
+use crate::model::Revision;
+use crate::model::cluster::ClusterState;
+use crate::model::pauses::{Hold, Pause};
 use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
 use crate::report::ending::Ending;
+use crate::report::problem::Problem;
 use crate::report::reading::ReadingReport;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
@@ -145,11 +146,11 @@ impl Observations {
         (look.codes.is_empty() || !look.codes.iter().all(is_gone)).then_some(look)
     }
 
-    /// Records the active pauses; `None` if ACLs forbid reading them, in which case the previous pauses stay.
-    pub fn note_pauses(&mut self, pauses: Option<Vec<Pause>>) {
+    /// Records the active pauses, or why they cannot be read, in which case the previous pauses stay.
+    pub fn note_pauses(&mut self, pauses: Result<Vec<Pause>, Problem>) {
         match pauses {
-            Some(pauses) => (self.pauses, self.pause_failure) = (pauses, None),
-            None => self.pause_failure = denial(&[ZnodePath::fixed(PAUSES_PATH)]),
+            Ok(pauses) => (self.pauses, self.pause_failure) = (pauses, None),
+            Err(problem) => self.pause_failure = Some(problem.message().to_owned()),
         }
     }
 

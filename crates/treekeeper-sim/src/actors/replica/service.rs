@@ -141,7 +141,7 @@ impl Service {
                 grants: request.grants,
                 on_drift: self.fleet.clusters[self.cluster].on_drift,
                 admission: request.admission.clone(),
-                held: request.held.clone(),
+                held: request.held.paths.clone(),
                 lock_wait: Clock::in_world(request.lock_wait_min),
                 ..Ask::default()
             },

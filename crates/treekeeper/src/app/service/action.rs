@@ -401,7 +401,7 @@ impl ClusterService {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.link).await),
                 Ending::Refused(Refusal::Running(_)) => {
-                    let pauses = status::pauses(run.link.session()).await.unwrap_or_default();
+                    let pauses = status::pauses(run.link.session()).await.ok().and_then(Result::ok);
                     let hint = |hold: HoldReport| {
                         Line::Hint(format!("`{}` ends the pause of {}", hold.command, hold.text))
                     };

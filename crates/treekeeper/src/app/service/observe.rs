@@ -93,9 +93,9 @@ impl ClusterService {
         };
         let (mut cluster, contenders) = status::look(session, self.lock).await?;
         let pauses = status::pauses(session).await?;
-        cluster
-            .denied
-            .extend(pauses.is_none().then(|| ZnodePath::fixed(PAUSES_PATH)));
+        if pauses.as_ref().is_err_and(|it| it.code() == Some(Code::DENIED)) {
+            cluster.denied.push(ZnodePath::fixed(PAUSES_PATH));
+        }
         known.note_pauses(pauses);
         if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
             memory.compare(&mut cluster);

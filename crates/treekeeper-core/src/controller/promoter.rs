@@ -113,13 +113,14 @@ impl Promoter {
         !self.state.get().unread.is_empty()
     }
 
-    /// Records the state of a cluster, or the reason why it cannot be read.
-    pub(super) fn report(&self, name: &str, standing: Result<ClusterHealth, String>) {
+    /// Records the state of a cluster, or the reason why it cannot be read; `is_online` means that only a record is at fault.
+    pub(super) fn report(&self, name: &str, standing: Result<ClusterHealth, String>, is_online: bool) {
         self.state.modify_if(|state| {
             let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) else {
                 return false;
             };
             let before = member.clone();
+            member.is_denied = is_online && standing.is_err();
             match standing {
                 Ok(standing) => (member.standing, member.unreachable) = (standing, None),
                 Err(why) => member.unreachable = Some(why),

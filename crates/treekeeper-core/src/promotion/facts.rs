@@ -49,7 +49,7 @@ pub struct Member {
     pub standing: ClusterHealth,
     /// Why the cluster cannot be read now; safe to print.
     pub unreachable: Option<String>,
-    /// Whether that reason is an ACL, so that other znodes may be readable.
+    /// Whether that reason is a denied or damaged record, so that other znodes may be readable.
     pub is_denied: bool,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
@@ -65,6 +65,8 @@ pub struct ClusterHealth {
     pub applying: Option<Revision>,
     /// Why the cluster cannot deploy another commit now, with a message that is safe to print.
     pub trouble: Option<(ClusterBlocker, String)>,
+    /// Why the hosts are not known to run the current commit, even if `trouble` is a more serious blocker.
+    pub lag: Option<(ClusterBlocker, String)>,
     /// The fleet-wide stops that the cluster stores.
     pub stops: Arc<[FleetStop]>,
 }
@@ -76,6 +78,8 @@ pub enum ClusterBlocker {
     Blocked,
     Pinned,
     Paused,
+    /// The hosts, the roster or the pauses cannot be read.
+    Unknown,
     Converging,
 }
 
@@ -84,29 +88,30 @@ impl ClusterHealth {
     pub fn of(cluster: &ClusterReading, ledger: Ledger, rules: &HostRules, now: Timestamp) -> ClusterHealth {
         let applying = cluster.state.state().and_then(|state| state.to.clone());
         let stop = gate::stopped(cluster, &gate::Policy::default(), None);
+        let is_deployed = applying.is_none() && ledger.current.is_some();
+        let is_paused = cluster.version() == Ok(ClusterVersion::Paused);
+        let lag = match cluster.hosts_unknown() {
+            _ if !is_deployed => None,
+            Some(why) => Some((ClusterBlocker::Unknown, why)),
+            None if is_paused || gate::has_converged(cluster, rules, now) => None,
+            None => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
+        };
         let trouble = match (stop, cluster.pin()) {
             (Some(stop), _) => Some((ClusterBlocker::Stopped, stop.to_string())),
             (_, Some(pin)) => Some((
                 ClusterBlocker::Pinned,
                 format!("the cluster is pinned {}", pin.reported()),
             )),
-            _ if applying.is_some() || ledger.current.is_none() => None,
-            _ if cluster.version() == Ok(ClusterVersion::Paused) => {
+            _ if is_deployed && is_paused => {
                 Some((ClusterBlocker::Paused, "host deploys are paused".to_owned()))
             }
-            _ if gate::has_converged(cluster, rules, now) => None,
-            _ => {
-                let why = cluster.hosts_unknown();
-                Some((
-                    ClusterBlocker::Converging,
-                    why.unwrap_or("hosts have not converged".to_owned()),
-                ))
-            }
+            _ => lag.clone(),
         };
         ClusterHealth {
             ledger: Arc::new(ledger),
             applying,
             trouble,
+            lag,
             stops: Arc::default(),
         }
     }

@@ -296,7 +296,10 @@ impl ClusterReport {
                 {
                     Some((Is::Paused, why))
                 }
-                ClusterBlocker::Blocked | ClusterBlocker::Paused | ClusterBlocker::Converging => None,
+                ClusterBlocker::Blocked
+                | ClusterBlocker::Paused
+                | ClusterBlocker::Unknown
+                | ClusterBlocker::Converging => None,
             });
         let aim = view.and_then(|view| view.decision.aims.get(&member.name).cloned());
         let rejection_warning = view

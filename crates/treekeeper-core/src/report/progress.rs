@@ -69,6 +69,7 @@ pub enum CommitState {
     /// A newer commit has replaced the commit.
     Superseded,
     Passed,
+    /// The cluster is online, but a host or a record cannot be read. Within a stage, it ranks as `unreachable` does.
     #[serde(other)]
     Unknown,
 }
@@ -232,11 +233,10 @@ impl StageProgress {
 /// Returns the state of the cluster that is furthest behind, with its name if the others are elsewhere.
 fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, String) {
     let healthy_ms = |it: &ClusterProgress| Some(facts.member(&it.name)?.verdict(commit)?.healthy_ms);
-    let rank = |it: &&ClusterProgress| {
-        (
-            it.state,
-            (it.state == CommitState::Soaking).then(|| healthy_ms(it)),
-        )
+    let rank = |it: &&ClusterProgress| match it.state {
+        CommitState::Unknown => (CommitState::Unreachable, None),
+        CommitState::Soaking => (it.state, healthy_ms(it)),
+        state => (state, None),
     };
     let Some(last) = clusters.iter().min_by_key(rank) else {
         return (CommitState::Unknown, String::new());
@@ -269,10 +269,25 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
         (VerdictState::Failed, ..) => (CommitState::Failed, sentence()),
         (VerdictState::RolledBack, ..) => (CommitState::Rejected, sentence()),
         (VerdictState::Superseded, ..) => (CommitState::Superseded, sentence()),
-        (_, Some(why), _) => (CommitState::Unreachable, why.clone()),
+        (_, Some(why), _) => (unread(member), why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
-        (_, _, Some((ClusterBlocker::Converging, why))) => (CommitState::Converging, why.clone()),
-        _ => (CommitState::Soaking, sentence()),
+        _ => of_lag(member.standing.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
+    }
+}
+
+fn unread(member: &Member) -> CommitState {
+    if member.is_denied {
+        CommitState::Unknown
+    } else {
+        CommitState::Unreachable
+    }
+}
+
+fn of_lag(blocker: Option<&(ClusterBlocker, String)>) -> Option<(CommitState, String)> {
+    match blocker? {
+        (ClusterBlocker::Unknown, why) => Some((CommitState::Unknown, why.clone())),
+        (ClusterBlocker::Converging, why) => Some((CommitState::Converging, why.clone())),
+        _ => None,
     }
 }
 
@@ -290,6 +305,11 @@ fn without_verdict(
             format!("the newer commit {by:.12} has taken its place"),
         )
     };
+    // Without its verdicts, the cluster may as well have passed the commit.
+    let never_read = member.unreachable.as_ref().filter(|_| member.current().is_none());
+    if let (Some(why), Some(Wait::OtherCommit { .. } | Wait::Outdated { .. })) = (never_read, wait) {
+        return (unread(member), why.clone());
+    }
     match (wait, member.current().filter(is_newer)) {
         (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
         (_, Some(newer)) => return superseded(newer),
@@ -302,17 +322,18 @@ fn without_verdict(
         }
         (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.to_string()),
         (Some(wait @ Wait::Stopped { .. }), _) => return (CommitState::Stopped, wait.to_string()),
-        (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
+        (Some(wait), _) if !wait.is_of_stage() && !member.is_denied => {
+            return (CommitState::Waiting, wait.to_string());
+        }
         _ => {}
     }
     match (&member.unreachable, &member.standing.trouble, wait) {
         (_, Some((ClusterBlocker::Stopped, why)), _) if member.unreachable.is_none() => {
             (CommitState::Stopped, why.clone())
         }
-        (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
-        (Some(why), ..) => (CommitState::Unreachable, why.clone()),
-        (_, Some((ClusterBlocker::Converging, why)), _) => (CommitState::Converging, why.clone()),
-        (_, Some((_, why)), _) => (CommitState::Waiting, why.clone()),
+        (_, _, Some(wait)) if !member.is_denied => (CommitState::Waiting, wait.to_string()),
+        (Some(why), ..) => (unread(member), why.clone()),
+        (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
         _ => (CommitState::Deploying, "its sync is due".to_owned()),
     }
 }

@@ -249,10 +249,18 @@ impl<P: Process> Daemon<P> {
             standing.add_blocker(
                 is_paused.then(|| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
             );
+            standing.add_blocker(
+                known
+                    .pause_failure
+                    .clone()
+                    .map(|why| (ClusterBlocker::Unknown, why)),
+            );
             let is_manual = is_behind && self.schedule.syncing == Syncing::Manual;
             standing.add_blocker(is_manual.then(|| (ClusterBlocker::Paused, "syncs are manual".to_owned())));
         }
-        membership.promoter.report(&membership.name, standing);
+        membership
+            .promoter
+            .report(&membership.name, standing, known.away.is_none());
     }
 
     pub(super) fn is_staged(&self) -> bool {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::store::pauses;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Failure, Timestamp};
 use treekeeper_core::promotion::{Branch, ClusterBlocker, ClusterHealth, Facts, Ledger, Member};
@@ -22,7 +23,7 @@ use super::query::{Preview, Query, SyncPreview};
 use super::{ClusterService, FleetFacts, Run, StageGates};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
-use crate::app::operate::{ledger, pause};
+use crate::app::operate::ledger;
 use crate::app::problem::{Kind, Problem};
 use crate::app::promotion::grant::{check_stages, commit_named};
 use crate::app::promotion::trees::TreeReader;
@@ -359,11 +360,16 @@ pub(super) async fn members(
             return member;
         }
         match standing(cluster).await {
-            Ok(standing) => Member {
-                standing,
-                unreachable: None,
-                ..member
-            },
+            Ok((standing, pause_failure)) => {
+                // The pauses of an earlier stage may hold a stop for the cluster that is about to sync.
+                let unreachable = pause_failure.filter(|_| member.stage < last);
+                Member {
+                    standing,
+                    is_denied: unreachable.is_some(),
+                    unreachable,
+                    ..member
+                }
+            }
             Err(problem) => Member {
                 unreachable: Some(problem.message().to_owned()),
                 is_denied: problem.kind == Kind::Denied,
@@ -378,7 +384,8 @@ pub(super) async fn members(
     read.ok_or_else(|| Failure::interrupted_before_writing().into())
 }
 
-async fn standing(cluster: &Settings) -> Result<ClusterHealth, Problem> {
+/// Reads the state of a cluster, and why its pauses cannot be read, if so.
+async fn standing(cluster: &Settings) -> Result<(ClusterHealth, Option<String>), Problem> {
     let session = Session::open(&with_short_connect_timeout(cluster.connection()?.for_reading())).await?;
     let read = async {
         let hosts = host_rules(&cluster.config.hosts)?;
@@ -398,13 +405,20 @@ async fn standing(cluster: &Settings) -> Result<ClusterHealth, Problem> {
         };
         let now = Timestamp::now();
         let mut standing = ClusterHealth::of(&reading, ledger, &hosts, now);
-        let pauses = pause::pauses(&session).await?;
+        let pauses = match pauses::stored(&session).await? {
+            Ok(pauses) => pauses,
+            Err(problem) => {
+                let why = problem.message().to_owned();
+                standing.add_blocker(Some((ClusterBlocker::Unknown, why.clone())));
+                return Ok((standing, Some(why)));
+            }
+        };
         let is_paused = pauses.syncing_until(now).is_some();
         standing.stops = pauses.stops.into();
         standing.add_blocker(
             is_paused.then(|| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
         );
-        Ok(standing)
+        Ok((standing, None))
     };
     let standing = read.await;
     session.close().await;

@@ -190,10 +190,7 @@ impl FormPage {
             Pipeline::of(offers, admitted, &known).up_to(self.stage.as_deref().unwrap_or_default());
         if let Some(stage) = stage.filter(|_| self.form.kind == ActionKind::Rollback) {
             let is_held = |it: &Member| {
-                matches!(
-                    it.standing.trouble,
-                    Some((ClusterBlocker::Stopped | ClusterBlocker::Converging, _))
-                )
+                it.standing.lag.is_some() || matches!(it.standing.trouble, Some((ClusterBlocker::Stopped, _)))
             };
             self.needs_force = facts.members_of(stage).any(is_held);
             let refusal =

@@ -129,6 +129,7 @@ mod unchanged;
 mod units;
 mod unreadable;
 mod unreadable_hosts;
+mod unreadable_pauses;
 mod validate;
 mod validation_rules;
 mod webhooks;

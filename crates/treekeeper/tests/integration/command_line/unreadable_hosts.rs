@@ -9,20 +9,22 @@ use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::scene::Scene;
 use super::serve::{Desk, RARELY, SECRET, get, state};
+use super::staged;
 use super::unreadable::theirs;
+use crate::support::fleet::Fleet;
 use crate::support::other_client::{OtherClient, wait};
 
 const TREE: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n")];
 const HEALTH: &str = "[health]\nrun = ['true']\nevery = '1s'\nperiod = '1s'\n";
 const NO_PAUSES: &[u8] = br#"{"pauses": []}"#;
 
-fn hide(session: &OtherClient, path: &str) {
+pub(super) fn hide(session: &OtherClient, path: &str) {
     let [owner] = theirs();
     let acl = [owner, Acl::anyone(Permissions::ADMIN)];
     wait(session.client().set_acl(path, &acl, -1)).unwrap();
 }
 
-fn reveal(session: &OtherClient, path: &str) {
+pub(super) fn reveal(session: &OtherClient, path: &str) {
     wait(session.client().set_acl(path, &Acl::open(), -1)).unwrap();
 }
 
@@ -111,6 +113,93 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     hide(&scene.session, "/private");
     assert_unknown(&scene, "/private");
     assert_eq!(scene.printed(&["hosts"]).matches("  unknown").count(), 2);
+
+    scene.session.create("/hosts/web-3", br#"{"version": "old"}"#);
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let said = scene.words(&scene.treekeeper.run(&["sync"]).expect(4).stderr);
+    for text in [
+        "can't resync since host web-2 has not converged (unknown -> <first>)",
+        "1 host has not converged",
+        "it is unknown whether 2 hosts have converged: no permission to read /private",
+        "grant read permission",
+    ] {
+        assert!(said.contains(text), "{said}");
+    }
+    assert!(!said.contains("no version") && !said.contains("agents"), "{said}");
+
+    scene.treekeeper.run(&["stop"]).expect(0);
+    let hosts = scene.printed(&["hosts"]);
+    assert!(
+        hosts.contains("on hold: 1 host waiting; no permission"),
+        "{hosts}"
+    );
+    let resumed = scene.both(&scene.treekeeper.run(&["resume"]).expect(0));
+    assert!(
+        resumed.contains("It is unknown which hosts must still deploy it"),
+        "{resumed}"
+    );
+    scene.treekeeper.run(&["sync", "--force"]).expect(0);
+    let said = scene.treekeeper.run(&["rollback", "1"]).expect(4).stderr;
+    assert!(said.contains("`--force` to `treekeeper rollback REV"), "{said}");
+}
+
+#[test]
+fn the_next_steps_after_a_failed_deploy_begin_with_an_unreadable_host() {
+    let scene = Scene::synced(TREE);
+    register(&scene.session, "web-1");
+    let failed = br#"{"version": "old", "error": "the disk is full"}"#;
+    scene.session.create("/hosts/web-2", failed);
+    hide(&scene.session, "/hosts/web-1");
+    let status = scene.treekeeper.stdout(&["status"]);
+    let steps = status.matches("next      make /hosts/web-1 readable, then ");
+    assert_eq!(steps.count(), 2, "{status}");
+}
+
+#[test]
+fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
+    let fleet = Fleet::new(&["dev-1", "dev-2"]);
+    fleet.configure(&format!("{HEALTH}[[stage]]\nname = 'dev'\n"));
+    let commit = fleet.push(1);
+    fleet.run("sync --cluster dev-1 --wait").expect(0);
+    fleet.run("sync --cluster dev-2").expect(0);
+    let session = &fleet.clusters["dev-2"].1;
+    enroll(session, &[]);
+    hide(session, "/treekeeper/roster");
+    // A pause is a more serious blocker, but says nothing about the hosts.
+    for command in ["status", "pause --sync --until 1h"] {
+        fleet.run(&format!("{command} --cluster dev-2")).expect(0);
+        let printed = fleet
+            .run(&format!("fleet --commit {commit} --json"))
+            .expect(0)
+            .stdout;
+        let stage = &serde_json::from_str::<Value>(&printed).unwrap()["stages"][0];
+        let states = [stage, &stage["clusters"][0], &stage["clusters"][1]].map(|it| &it["state"]);
+        assert_eq!(states, ["unknown", "passed", "unknown"], "{printed}");
+    }
+    let wait = format!("fleet --commit {commit} --wait dev --wait-timeout 1s");
+    let said = fleet.run(&wait).expect(8).stderr;
+    assert!(
+        said.contains("no permission to read /treekeeper/roster"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_commit_is_neither_deploying_nor_unreachable_while_a_record_is_unreadable() {
+    for path in ["/treekeeper/pauses", "/treekeeper/promotion"] {
+        let scene = staged::Scene::new(&["dev-1"], "period = '0s'", "[[stage]]\nname = 'dev'\n");
+        let session = &scene.fleet.clusters["dev-1"].1;
+        scene
+            .fleet
+            .run("pause --heal /app --until 1h --cluster dev-1")
+            .expect(0);
+        hide(session, path);
+        let second = scene.push("second");
+        scene.wait_until_shown(&format!("fleet --commit {second}"), "dev  unknown  ");
+        scene.wait_until_shown(&format!("fleet --commit {second}"), path);
+        reveal(session, path);
+        scene.fleet.wait_for("dev-1", &second, "passed");
+    }
 }
 
 #[test]
@@ -193,6 +282,7 @@ fn a_daemon_shows_an_unreadable_host_as_unknown_until_it_can_be_read() {
         let sample = format!("treekeeper_hosts{{state=\"{state}\"}} {count}\n");
         assert!(metrics.contains(&sample), "{metrics}");
     }
+    assert!(!get(&address, "/history").1.contains(">converging<"));
     for page in ["/", "/hosts"] {
         let page = get(&address, page).1;
         assert!(

@@ -74,7 +74,7 @@ pub trait Client {
         }
     }
 
-    /// Reads the data of small znodes in one request. The only refusal that it returns as an answer is NoAuth.
+    /// Reads the data of two or more small znodes in one request. The only refusal that it returns as an answer is NoAuth.
     async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Found; N], Self::Error> {
         let ask = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
         let all: [Found; N] = match self.ask(&ask).await? {

@@ -111,7 +111,7 @@ impl FleetActionReport {
                     "no cluster stores the stop for {names}: repeat the command"
                 ))),
                 count if is(ActionKind::Stop) => Some(Line::Text(format!(
-                    "The stop is stored in {}: a daemon applies it to {names} before any sync.",
+                    "The stop is stored in {}: a daemon applies it to {names} before any sync, if it can then reach a cluster that stores it.",
                     counted(count, "other cluster")
                 ))),
                 _ if is(ActionKind::Rollback) => may_have_run.then(|| {

@@ -6,11 +6,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::action::Action;
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::{Promoter, Source};
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::promotion::{CommitRequest, Facts, Member};
+use treekeeper_core::promotion::{ClusterBlocker, CommitRequest, Facts, Member};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
@@ -35,6 +36,8 @@ const FETCH_MAX: Duration = Duration::from_millis(1_200);
 const PLAN_MAX: Duration = Duration::from_millis(3_500);
 const GRANT_MAX: Duration = Duration::from_millis(3_700);
 const ACTION_MAX: Duration = Duration::from_millis(4_500);
+/// How long the answer to a resume waits for the clusters to be read again.
+const RESUME_SHOWN_MAX: Duration = Duration::from_secs(2);
 
 /// The clusters of one configuration.
 pub struct Fleet {
@@ -298,8 +301,28 @@ impl Fleet {
                     .inspect(|it| it.handle.journal.note_action(&done.action));
             }
         });
-        let _ = tokio::time::timeout(ACTION_MAX, done).await;
+        let shown = async {
+            let _ = done.await;
+            let _ = tokio::time::timeout(RESUME_SHOWN_MAX, self.show_resume(&action)).await;
+        };
+        let _ = tokio::time::timeout(ACTION_MAX, shown).await;
         action.report().clone()
+    }
+
+    /// If the action is a resume, waits until the fleet's view no longer shows its clusters as stopped.
+    async fn show_resume(&self, action: &FleetAction) {
+        let is_stopped = |it: &Member| {
+            let is_read = action.is_for(&it.name) && it.unreachable.is_none();
+            is_read && matches!(it.standing.trouble, Some((ClusterBlocker::Stopped, _)))
+        };
+        let (is_resume, mut changes) = (
+            matches!(action.request().action, Action::Resume(_)),
+            self.promoter.changes(),
+        );
+        while is_resume && self.promoter.facts().members.iter().any(is_stopped) {
+            changes.changed().await;
+            drop(changes.take());
+        }
     }
 }
 

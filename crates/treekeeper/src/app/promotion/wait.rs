@@ -237,6 +237,10 @@ pub async fn for_stage(
                 Code::OUTCOME_UNKNOWN,
                 format!("{after}: {problem}"),
             )),
+            // Right after a resume, a daemon may still report the stop.
+            (_, None) if began.elapsed() < STAGE_POLL => progress
+                .conclusion(stage, None)
+                .filter(|it| it.exit != Exit::Stopped),
             _ => progress.conclusion(stage, timed_out.as_deref()),
         };
         if let Some(ended) = denial.note(failure.as_ref()).or(ended) {
@@ -263,6 +267,28 @@ pub async fn for_stage(
                     (&Problem::from(Failure::new("interrupted while waiting"))).into(),
                 );
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stop_ends_the_wait_for_a_stage_only_if_it_lasts() {
+        let progress = |state: &str| -> CommitProgress {
+            let stage = json!({"name": "prod", "state": state, "detail": "", "needs_approval": false, "clusters": []});
+            serde_json::from_value(json!({"commit": "a".repeat(40), "stages": [stage]})).unwrap()
+        };
+        for (later, exit) in [("passed", Exit::Done), ("stopped", Exit::Stopped)] {
+            let look = async |_: &Revision| Ok(progress(later));
+            let first = (progress("stopped"), "prod");
+            let (_, ended) =
+                for_stage(first, Duration::from_secs(600), look, &CancellationToken::new()).await;
+            assert_eq!(ended.exit, exit);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::gate::Withheld;
 use crate::model::remedy::LiftBlocker;
 use crate::model::{Intent, Revision, printable};
 use crate::operation::{Mode, Outcome, Receipt, Timestamp};
-use crate::promotion::{Facts, Ledger, SyncTarget, VerdictState};
+use crate::promotion::{Facts, Ledger, Member, SyncTarget, VerdictState, Wait};
 use crate::report::ending::Ending;
 use crate::report::problem::Problem;
 
@@ -106,7 +106,9 @@ pub async fn without_stage(
     } else if request.intent == Intent::Rollback {
         restrict_rollback_targets(request, &ledger);
     } else if !request.outside_stages {
-        request.admission.unknown_stage = Some(printable(&stage.name).into_owned());
+        let stage = printable(&stage.name);
+        let why = format!("the cluster belongs to stage {stage}, which this configuration does not give it");
+        request.admission.closed = Some((why, LiftBlocker::OutsideStages));
     }
     Ok(())
 }
@@ -182,11 +184,26 @@ fn restrict_rollback_targets(request: &mut SyncRequest, ledger: &Ledger) {
 pub fn set_target(request: &mut SyncRequest, SyncTarget { commit, wait }: SyncTarget, stage: Option<&str>) {
     (request.revision, request.is_fetched, request.is_chosen) = (Some(commit.to_string()), true, true);
     let withheld = wait.map(|wait| Withheld {
-        lift: LiftBlocker::Promotion(stage.map(|stage| (stage.to_owned(), commit.clone()))),
+        lift: remedy(&wait, stage.map(|stage| (stage.to_owned(), commit.clone()))),
         commit,
         why: wait.to_string(),
     });
     request.admission.withheld.extend(withheld);
+}
+
+/// Withholds every new commit while another cluster may store a stop for this one that cannot be read.
+pub fn without_unread_stops(request: &mut SyncRequest, facts: &Facts, member: &Member) {
+    if let Some(wait) = facts.unread_stops(member) {
+        request.admission.closed = Some((wait.to_string(), remedy(&wait, None)));
+    }
+}
+
+/// Returns what ends a wait. `promotion` is the stage and the commit that `promote` would take.
+fn remedy(wait: &Wait, promotion: Option<(String, Revision)>) -> LiftBlocker {
+    match wait {
+        Wait::UnreadStops { cluster, .. } => LiftBlocker::UnreadStops(cluster.clone()),
+        _ => LiftBlocker::Promotion(promotion),
+    }
 }
 
 /// Applies the stage's gates to a manual sync of a cluster. `asked` is the commit that the request names.

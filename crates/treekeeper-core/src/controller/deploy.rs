@@ -77,8 +77,8 @@ pub async fn sync<S: Service>(
     Ok(receipt)
 }
 
-/// Adds the pauses and the gates of verdicts and stages to a request, and returns the facts on which the stage's
-/// decision was based.
+/// Adds the pauses and the gates of verdicts and stages to a request, applies a stop that the cluster has missed, and
+/// returns the facts of the fleet on which this was based.
 ///
 /// # Errors
 /// See [`sync`].
@@ -90,18 +90,27 @@ pub async fn admit<S: Service>(
 ) -> Result<Option<Facts>, Problem> {
     service.check_settings()?;
     let (rules, cancel) = (service.rules(), run.cancel);
-    let mut facts = admit_by_stage(service, request, mode, cancel).await?;
+    // The gates of a fleet do not apply to the plan of a pull request.
+    let is_gated = request.intent != Intent::Rollback && (mode != Mode::Plan || request.revision.is_none());
+    let mut facts = admit_by_stage(service, request, (mode, is_gated), cancel).await?;
+    if rules.stage.is_none() && rules.section.is_some() && is_gated {
+        facts = Some(Facts {
+            members: service.members(cancel).await,
+            ..Facts::default()
+        });
+    }
     let stored = async {
-        if let (Some(facts), Some(stage), Mode::Apply) = (&mut facts, &rules.stage, mode) {
-            if let Some(stop) = facts.member(&stage.cluster).and_then(|it| facts.stop_due(it)) {
-                Box::pin(fleet_stop::apply(
-                    service,
-                    (&stage.cluster, stop),
-                    run.link,
-                    cancel,
-                ))
-                .await?;
+        if let (Some(facts), Some(name)) = (&facts, &rules.section)
+            && let Some(member) = facts.member(name)
+        {
+            admission::without_unread_stops(request, facts, member);
+            if let Some(stop) = facts.stop_due(member).filter(|_| mode == Mode::Apply) {
+                let is_new = Box::pin(fleet_stop::apply(service, (name, stop), run.link, cancel)).await?;
+                // Whoever forces this sync has not seen that stop.
+                request.grants.force &= !is_new;
             }
+        }
+        if let (Some(facts), Some(stage), Mode::Apply) = (&mut facts, &rules.stage, mode) {
             Box::pin(turn::claim(service, facts, stage, request)).await;
         }
         let admitted = admit_by_cluster(&rules, request, mode, run.link.session()).await;
@@ -202,7 +211,8 @@ async fn admit_by_cluster(
         .filter(|_| request.intent != Intent::Repair)
         .unwrap_or_default();
     if let Some(stored) = stored {
-        admission::without_stage(session, request, mode, (stored, rules.section.as_deref())).await?;
+        let served = rules.section.as_deref().filter(|_| rules.is_daemon);
+        admission::without_stage(session, request, mode, (stored, served)).await?;
     }
     admission::add_verdict_gates(session, request, mode, rules).await
 }
@@ -210,12 +220,10 @@ async fn admit_by_cluster(
 async fn admit_by_stage<S: Service>(
     service: &S,
     request: &mut SyncRequest,
-    mode: Mode,
+    (mode, is_gated): (Mode, bool),
     cancel: &Cancel<S>,
 ) -> Result<Option<Facts>, Problem> {
     let ServiceRules { stage, newest, .. } = service.rules();
-    // The gates of a stage do not apply to the plan of a pull request.
-    let is_gated = request.intent != Intent::Rollback && (mode != Mode::Plan || request.revision.is_none());
     match (request.aim.take(), stage, newest) {
         (Some(aim), Some(stage), _) if mode == Mode::Apply || request.is_of_leader => {
             let facts = service.facts(Some(&aim.commit), cancel).await?;

@@ -1,6 +1,12 @@
 //! The late application of a fleet-wide stop to a cluster that was unreachable when the stop was requested.
 
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
 use super::connection::Connection;
+use super::membership::Membership;
+use super::runtime::Runtime;
 use super::service::{Cancel, Service};
 use super::store::pauses;
 use crate::action::{Action, ActionRequest};
@@ -9,7 +15,28 @@ use crate::model::fleet_stop::FleetStop;
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
 
+/// The most clusters that [`look`] connects to, since all clusters of a large fleet may return at once.
+const LOOKED_AT_MAX: usize = 8;
+/// How long a cluster may take to answer.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// Reads the stops of the other clusters on new sessions, first of those that the daemon has lost.
+pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .. }: &Membership) {
+    let mut others = promoter.facts().members;
+    others.retain(|it| it.name != *name);
+    others.sort_by_key(|it| it.unreachable.is_none());
+    let reads = others.iter().take(LOOKED_AT_MAX).map(async |other| {
+        if let Ok(link) = service.connect_to(&other.name).await {
+            let read = promoter.read_pauses(&other.name, link.session());
+            service.runtime().within(ANSWER_MAX, read).await;
+            link.close().await;
+        }
+    });
+    join_all(reads).await;
+}
+
 /// Stops a cluster on behalf of the operator who requested the stop, and records in the cluster that it was applied.
+/// Returns false if the cluster already has that record.
 ///
 /// # Errors
 /// Fails if the stop or its record cannot be written. No sync may follow in that case.
@@ -18,11 +45,11 @@ pub(super) async fn apply<S: Service>(
     (cluster, stop): (&str, &FleetStop),
     link: &mut S::Connection,
     cancel: &Cancel<S>,
-) -> Result<(), Problem> {
+) -> Result<bool, Problem> {
     // An operator may have stopped and resumed the cluster since the facts were read.
     let stored = pauses::pauses(link.session()).await?;
     if !stop.is_after(stored.stops.iter().find(|it| it.names(cluster))) {
-        return Ok(());
+        return Ok(false);
     }
     let request = ActionRequest {
         action: Action::Stop,
@@ -46,5 +73,5 @@ pub(super) async fn apply<S: Service>(
     };
     pauses::update(link.session(), |stored| stored.with_stop(applied.clone()))
         .await
-        .map(drop)
+        .map(|_| true)
 }

@@ -3,10 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::connection::ClusterClient;
 use super::promoter::Promoter;
 use super::runtime::Runtime;
 use super::source::Source;
+use super::store::pauses;
 use crate::model::Revision;
+use crate::model::pauses::Pauses;
 use crate::promotion::{Facts, StageRecord};
 use crate::report::problem::Problem;
 
@@ -33,6 +36,17 @@ impl Membership {
         })
     }
 
+    /// Reads a cluster's pauses as [`pauses::stored`] does, and shares its stops with its fleet, if it has one.
+    pub(super) async fn pauses(
+        membership: Option<&Membership>,
+        session: &impl ClusterClient,
+    ) -> Result<Result<Pauses, Problem>, Problem> {
+        match membership {
+            Some(it) => it.promoter.read_pauses(&it.name, session).await,
+            None => pauses::stored(session).await,
+        }
+    }
+
     /// Returns the facts of the fleet, after fetching if the tip of the branch is unknown.
     ///
     /// # Errors
@@ -52,6 +66,6 @@ impl Membership {
                 return Err(failure.into());
             }
         }
-        Ok(self.promoter.facts())
+        Ok(self.promoter.complete_facts(runtime).await)
     }
 }

@@ -6,13 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
+use super::store::pauses;
 use crate::model::Revision;
+use crate::model::pauses::Pauses;
 use crate::operation::Timestamp;
 use crate::promotion::{
     Backlog, Branch, ClusterDecision, ClusterHealth, Facts, Member, Stage, StageEvents, StageView,
 };
+use crate::reconciler::Moment;
+use crate::report::problem::Problem;
 
 use super::changes::{Changes, Topic};
 
@@ -40,6 +45,8 @@ struct State {
     facts: Facts,
     /// The new clusters whose first reading the stages wait for.
     unread: BTreeSet<String>,
+    /// When the newest read of each cluster's stops began.
+    stops_read: BTreeMap<String, Moment>,
 }
 
 impl Promoter {
@@ -78,6 +85,20 @@ impl Promoter {
     /// Returns a copy of the current facts.
     pub fn facts(&self) -> Facts {
         self.state.get().facts.clone()
+    }
+
+    /// Returns a copy of the facts once the new clusters have been read, or have had their time.
+    pub async fn complete_facts(&self, runtime: &impl Runtime) -> Facts {
+        let mut state = self.state.subscribe();
+        let read = async {
+            while !state.take().unread.is_empty() {
+                state.changed().await;
+            }
+        };
+        if self.is_starting() {
+            runtime.within(FIRST_READING_MAX, read).await;
+        }
+        self.facts()
     }
 
     /// Returns the backlog of each stage, by its name.
@@ -120,13 +141,35 @@ impl Promoter {
                 return false;
             };
             let before = member.clone();
-            member.is_denied = is_online && standing.is_err();
+            member.has_unreadable_record = is_online && standing.is_err();
             match standing {
                 Ok(standing) => (member.standing, member.unreachable) = (standing, None),
                 Err(why) => member.unreachable = Some(why),
             }
             state.unread.remove(name) || *member != before
         });
+    }
+
+    /// Reads a cluster's pauses as [`pauses::stored`] does, and records its stops unless a later read has finished.
+    pub(super) async fn read_pauses(
+        &self,
+        name: &str,
+        session: &impl ClusterClient,
+    ) -> Result<Result<Pauses, Problem>, Problem> {
+        let began = session.runtime().now();
+        let read = pauses::stored(session).await?;
+        self.state.modify_if(|state| {
+            let newest = state.stops_read.entry(name.to_owned()).or_insert(began);
+            let member = state.facts.members.iter_mut().find(|it| it.name == name);
+            let Some(member) = member.filter(|_| *newest <= began) else {
+                return false;
+            };
+            *newest = began;
+            let before = member.stops.clone();
+            pauses::note_stops(&mut member.stops, &read);
+            member.stops != before
+        });
+        Ok(read)
     }
 
     /// Records the fetched branch. A fleet with stages has only one branch.

@@ -99,7 +99,7 @@ pub trait Service: Clone {
 
     /// Returns the facts on which the cluster's stage decides, after fetching if the tip of the branch is unknown.
     async fn facts(&self, tip: Option<&Revision>, cancel: &Cancel<Self>) -> Result<Facts, Problem>;
-    /// Returns the clusters of all stages, without asking git.
+    /// Returns the clusters of the fleet, without asking git. Without stages, it may read only their stops.
     async fn members(&self, cancel: &Cancel<Self>) -> Vec<Member>;
 
     /// Runs the health check once; the error is safe to print.
@@ -134,7 +134,7 @@ pub struct ServiceRules {
     pub is_in_stage: bool,
     /// The stage whose gates apply.
     pub stage: Option<StageRecord>,
-    /// The name of the cluster's section, if a daemon serves it from one.
+    /// The name of the cluster's section, if the gates of a fleet apply to it.
     pub section: Option<String>,
     /// The tip of the branch, if the caller has fetched it.
     pub newest: Option<Revision>,

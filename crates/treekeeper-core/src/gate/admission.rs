@@ -21,8 +21,8 @@ pub struct Admission {
     pub undone_syncs: Vec<RangeInclusive<i64>>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
-    /// The stage that the cluster has recorded and this configuration lacks: every new commit is refused.
-    pub unknown_stage: Option<String>,
+    /// Why every new commit is refused, with the remedy.
+    pub closed: Option<(String, LiftBlocker)>,
 }
 
 /// A commit that may not be deployed now.
@@ -63,11 +63,9 @@ impl Admission {
             return None;
         }
         if intent != Intent::Rollback {
-            let outside = self.unknown_stage.as_ref().map(|stage| Withheld {
-                lift: LiftBlocker::OutsideStages,
-                ..refused(&format!(
-                    "the cluster belongs to stage {stage}, which this configuration does not give it"
-                ))
+            let closed = self.closed.as_ref().map(|(why, lift)| Withheld {
+                lift: lift.clone(),
+                ..refused(why)
             });
             let inherited = || {
                 let digest = self.failed_trees.first().and_then(|_| digest())?;
@@ -82,7 +80,7 @@ impl Admission {
                 })
             };
             let listed = self.withheld.iter().find(|it| it.commit == *commit).cloned();
-            return outside.or(listed).or_else(inherited);
+            return closed.or(listed).or_else(inherited);
         }
         let goes_back = matches!(target.relation, Some((Relation::Backward | Relation::Same, _)));
         let is_known = self

@@ -82,6 +82,8 @@ pub enum LiftBlocker {
     Promotion(Option<(String, super::Revision)>),
     /// The cluster belongs to a stage that the configuration lacks.
     OutsideStages,
+    /// The pauses of this other cluster may contain a stop, and cannot be read.
+    UnreadStops(String),
     /// An ACL rule names a principal that the machine does not know.
     Principal,
     /// An ACL rule needs a wider scope in the machine configuration.

@@ -280,10 +280,10 @@ impl<'a> StageEvaluator<'a> {
         if let Some(applying) = &member.standing.applying
             && commit.is_none_or(|commit| !self.facts.branch.is_newer(commit, Some(applying)))
         {
-            // The gates were checked before this sync started.
+            // The other gates were checked before this sync started.
             return Some(SyncTarget {
                 commit: applying.clone(),
-                wait: None,
+                wait: self.facts.unread_stops(member),
             });
         }
         // A cluster keeps polling a commit with invalid files, to show the errors and to notice if its configuration
@@ -302,9 +302,10 @@ impl<'a> StageEvaluator<'a> {
         let approval = is_unapproved.then(|| Wait::Approval {
             stage: self.stage.name.clone(),
         });
+        let wait = self.gate(member, commit).or(approval);
         Some(SyncTarget {
             commit: commit.clone(),
-            wait: self.gate(member, commit).or(approval).or_else(closed),
+            wait: wait.or_else(|| self.facts.unread_stops(member)).or_else(closed),
         })
     }
 

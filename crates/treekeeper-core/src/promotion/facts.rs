@@ -50,7 +50,8 @@ pub struct Member {
     /// Why the cluster cannot be read now; safe to print.
     pub unreachable: Option<String>,
     /// Whether that reason is a denied or damaged record, so that other znodes may be readable.
-    pub is_denied: bool,
+    pub has_unreadable_record: bool,
+    pub stops: StoredStops,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
     /// A number shared by the clusters that notify the same recipients.
@@ -67,8 +68,6 @@ pub struct ClusterHealth {
     pub trouble: Option<(ClusterBlocker, String)>,
     /// Why the hosts are not known to run the current commit, even if `trouble` is a more serious blocker.
     pub lag: Option<(ClusterBlocker, String)>,
-    /// The fleet-wide stops that the cluster stores.
-    pub stops: Arc<[FleetStop]>,
 }
 
 /// A reason why a cluster cannot deploy another commit, the most serious first.
@@ -112,13 +111,31 @@ impl ClusterHealth {
             applying,
             trouble,
             lag,
-            stops: Arc::default(),
         }
     }
 
     /// Adds a blocker that the reading does not show. Only the most serious blocker is kept.
     pub fn add_blocker(&mut self, trouble: Option<(ClusterBlocker, String)>) {
         self.trouble = self.trouble.take().into_iter().chain(trouble).min();
+    }
+}
+
+/// The stops that one cluster stores.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoredStops {
+    /// The stops as last read.
+    pub(super) known: Arc<[FleetStop]>,
+    /// Why there may be others: the pauses are denied or damaged. Safe to print.
+    pub(super) failure: Option<String>,
+}
+
+impl StoredStops {
+    /// Records the stops that were read, or why the server's answer does not show them.
+    pub fn note(&mut self, read: Result<&[FleetStop], &str>) {
+        match read {
+            Ok(stops) => (self.known, self.failure) = (stops.into(), None),
+            Err(why) => self.failure = Some(why.to_owned()),
+        }
     }
 }
 
@@ -158,15 +175,6 @@ impl Facts {
         self.members
             .iter()
             .filter(move |member| member.stage == Some(stage))
-    }
-
-    /// Returns the stop that other clusters store for this cluster, if it has not been applied yet.
-    pub fn stop_due(&self, member: &Member) -> Option<&FleetStop> {
-        let own = member.standing.stops.iter().find(|it| it.names(&member.name));
-        let all = self.members.iter().flat_map(|it| it.standing.stops.iter());
-        let news = all.filter(|it| it.is_after(own) && it.names(&member.name));
-        news.max_by_key(|it| (it.at, !it.is_lifted))
-            .filter(|it| !it.is_lifted)
     }
 
     /// Returns whether a commit has passed in every cluster of a stage.

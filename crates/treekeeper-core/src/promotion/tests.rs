@@ -79,7 +79,8 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         ..Stage::default()
     };
     let member = |stage: usize, (index, story): (usize, &&str)| Member {
-        is_denied: false,
+        has_unreadable_record: false,
+        stops: StoredStops::default(),
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
         stage: Some(stage),
         standing: ClusterHealth {

@@ -35,20 +35,27 @@ pub enum Wait {
     Turn { limit: usize },
     #[error("its turn could not be recorded in a majority of {}", names.join(", "))]
     Witnesses { names: Vec<String> },
+    #[error("{cluster} may store a stop for this cluster, and its pauses are unreadable ({why})")]
+    UnreadStops { cluster: String, why: String },
 }
 
 impl Wait {
     /// Returns whether this wait is a normal part of promotion, so that no alert is due.
     pub fn is_ordinary(&self) -> bool {
-        self.is_of_stage() && !matches!(self, Wait::Witnesses { .. })
+        self.is_of_stage() && !matches!(self, Wait::Witnesses { .. } | Wait::UnreadStops { .. })
     }
 
     /// Returns whether the commit has reached the stage, and waits only for an operator, a point in time or its turn.
     pub fn is_of_stage(&self) -> bool {
-        use Wait::{Approval, Freeze, Turn, Window, Witnesses};
+        use Wait::{Approval, Freeze, Turn, UnreadStops, Window, Witnesses};
         matches!(
             self,
-            Approval { .. } | Window { .. } | Freeze { .. } | Turn { .. } | Witnesses { .. }
+            Approval { .. }
+                | Window { .. }
+                | Freeze { .. }
+                | Turn { .. }
+                | Witnesses { .. }
+                | UnreadStops { .. }
         )
     }
 }

@@ -19,7 +19,7 @@ use crate::promotion::{ClusterBlocker, Decision, Facts, Member, StageView, SyncT
 const NAMED_MAX: usize = 3;
 
 /// The note about a cluster that a fleet-wide stop has not reached yet.
-const STOP_DUE: &str = "a stop is stored for it, which is applied before its next sync";
+pub(super) const STOP_DUE: &str = "a stop is stored for it, which is applied before its next sync";
 
 /// All stages and clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

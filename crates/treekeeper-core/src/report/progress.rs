@@ -6,6 +6,7 @@ use strum::IntoStaticStr;
 
 use super::conclusion::Conclusion;
 use super::exit::Exit;
+use super::fleet::STOP_DUE;
 use super::reply::{Messages, OutcomeWord, Reply};
 use super::{Line, Word, counted};
 use crate::code::Code;
@@ -276,7 +277,7 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
 }
 
 fn unread(member: &Member) -> CommitState {
-    if member.is_denied {
+    if member.has_unreadable_record {
         CommitState::Unknown
     } else {
         CommitState::Unreachable
@@ -306,8 +307,12 @@ fn without_verdict(
         )
     };
     // Without its verdicts, the cluster may as well have passed the commit.
-    let never_read = member.unreachable.as_ref().filter(|_| member.current().is_none());
-    if let (Some(why), Some(Wait::OtherCommit { .. } | Wait::Outdated { .. })) = (never_read, wait) {
+    let is_unknown = match wait {
+        Some(Wait::Rejected(_) | Wait::Stopped { .. }) => false,
+        Some(Wait::OtherCommit { .. } | Wait::Outdated { .. }) if member.current().is_none() => true,
+        _ => member.has_unreadable_record,
+    };
+    if let Some(why) = member.unreachable.as_ref().filter(|_| is_unknown) {
         return (unread(member), why.clone());
     }
     match (wait, member.current().filter(is_newer)) {
@@ -322,16 +327,17 @@ fn without_verdict(
         }
         (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.to_string()),
         (Some(wait @ Wait::Stopped { .. }), _) => return (CommitState::Stopped, wait.to_string()),
-        (Some(wait), _) if !wait.is_of_stage() && !member.is_denied => {
-            return (CommitState::Waiting, wait.to_string());
-        }
+        (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
         _ => {}
     }
     match (&member.unreachable, &member.standing.trouble, wait) {
         (_, Some((ClusterBlocker::Stopped, why)), _) if member.unreachable.is_none() => {
             (CommitState::Stopped, why.clone())
         }
-        (_, _, Some(wait)) if !member.is_denied => (CommitState::Waiting, wait.to_string()),
+        (None, None | Some((ClusterBlocker::Converging, _)), _) if facts.stop_due(member).is_some() => {
+            (CommitState::Stopped, STOP_DUE.to_owned())
+        }
+        (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
         (Some(why), ..) => (unread(member), why.clone()),
         (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
         _ => (CommitState::Deploying, "its sync is due".to_owned()),

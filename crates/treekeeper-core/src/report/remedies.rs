@@ -4,6 +4,7 @@ mod fixes;
 
 use self::fixes::{fixing, of_file};
 use crate::model::cluster::{HOSTS_PATH, STATE_PATH};
+use crate::model::pauses::PAUSES_PATH;
 use crate::model::protect::ProtectedBy;
 use crate::model::remedy::{CandidateRemedy, Inspect, LiftBlocker, Remedy, Retry};
 use crate::model::{Revision, ZnodePath, printable, shell_word};
@@ -102,6 +103,8 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
         (LiftBlocker::FailedCommit, _) => "push a fix, or deploy this commit again with `treekeeper sync --force`".to_owned(),
         (LiftBlocker::Promotion(skipped), _) => promotion(skipped.as_ref()),
         (LiftBlocker::OutsideStages, _) => "use the configuration that has the stages, or skip their gates with `treekeeper sync --outside-stages`".to_owned(),
+        (LiftBlocker::UnreadStops(cluster), _) => format!("in {cluster}, grant read permission on {PAUSES_PATH}; if it is \
+             damaged, delete it, and repeat any stop or pause that still applies"),
         (LiftBlocker::Veto, _) => "fix the problem that the command reports, or change [[before_sync]] in the machine \
              configuration".to_owned(),
         (LiftBlocker::Replaceable | LiftBlocker::Principal | LiftBlocker::AclScope | LiftBlocker::Lockout | LiftBlocker::Admin | LiftBlocker::Identities | LiftBlocker::WorldReadable(_) | LiftBlocker::WiderAcl, _) => {

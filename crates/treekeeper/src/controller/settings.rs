@@ -14,7 +14,7 @@ use crate::app::Problem;
 use crate::app::deploy::syncer::Syncer;
 use crate::app::promotion::health_check::HealthCheck;
 use crate::app::repository::Repository;
-use crate::app::service::{ClusterService, FleetFacts, StageGates};
+use crate::app::service::{ClusterService, FleetFacts, FleetGates};
 use crate::runtime::Tokio;
 use crate::zk::SessionOptions;
 
@@ -35,19 +35,17 @@ pub struct Settings {
 impl Settings {
     /// Returns the service that runs the daemon's syncs, actions and queries.
     pub fn service(&self) -> ClusterService {
-        let gates = self.membership.as_ref().and_then(|fleet| {
-            Some(StageGates {
-                cluster: fleet.0.name.clone(),
-                stage: fleet.0.stage.clone()?,
-                fleet: Arc::new(fleet.clone()),
-            })
+        let fleet = self.membership.as_ref().filter(|(it, _)| it.source.is_some());
+        let gates = fleet.map(|fleet| FleetGates {
+            cluster: fleet.0.name.clone(),
+            stage: fleet.0.stage.clone(),
+            fleet: Arc::new(fleet.clone()),
         });
-        let section = self.membership.as_ref().filter(|(it, _)| it.source.is_some());
         ClusterService::of_daemon(
             self.syncer.clone(),
             self.repository.clone(),
             self.health.clone(),
-            (gates, section.map(|(it, _)| it.name.clone())),
+            gates,
         )
     }
 
@@ -70,7 +68,7 @@ impl FleetFacts for (Membership, Peers) {
     }
 
     fn members<'a>(&'a self, _: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
-        Box::pin(std::future::ready(self.0.promoter.facts().members))
+        Box::pin(async { self.0.promoter.complete_facts(&Tokio).await.members })
     }
 
     fn connection(&self, cluster: &str) -> Option<SessionOptions> {

@@ -170,6 +170,14 @@ impl<P: Process> Daemon<P> {
         }
     }
 
+    /// Reads the stops of the other clusters after an outage, which may also have cut the daemon off from them.
+    pub(super) async fn look_for_stops(&self, cancel: &CancelOf<P>) {
+        if let Some(membership) = &self.membership {
+            let read = fleet_stop::look(&self.service, membership);
+            self.runtime.until_cancelled(cancel, read).await;
+        }
+    }
+
     /// Applies a stop that was requested while this cluster was unreachable. Does nothing on a standby.
     pub(super) async fn apply_fleet_stop(
         &self,
@@ -184,7 +192,9 @@ impl<P: Process> Daemon<P> {
             .about(name, |facts, member| facts.stop_due(member).cloned())
             .flatten()
         {
-            Some(stop) => Box::pin(fleet_stop::apply(&self.service, (name, &stop), link, cancel)).await,
+            Some(stop) => Box::pin(fleet_stop::apply(&self.service, (name, &stop), link, cancel))
+                .await
+                .map(drop),
             None => Ok(()),
         }
     }
@@ -229,7 +239,6 @@ impl<P: Process> Daemon<P> {
             return;
         };
         if let Ok(standing) = &mut standing {
-            standing.stops = Arc::clone(&self.stops);
             let current = standing.ledger.current.as_ref().map(Revision::as_str);
             let is_behind = known
                 .newest

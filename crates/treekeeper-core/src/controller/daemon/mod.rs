@@ -37,7 +37,6 @@ use super::service::{Service, ServiceRules};
 use super::signal::{Receiver, Signal};
 use crate::exchange::Replica;
 use crate::exchange::agent::first;
-use crate::model::fleet_stop::FleetStop;
 use crate::model::{Revision, ZnodePath, utc};
 use crate::promotion::ClusterHealth;
 use crate::reconciler::{Event, Moment, Reconciler, Schedule, Step, Work};
@@ -94,8 +93,8 @@ pub struct Daemon<P: Process> {
     following: Option<FleetSubscription>,
     /// The cluster's state and verdicts as last read, or the reason why they cannot be read.
     standing: Option<Result<ClusterHealth, String>>,
-    /// The fleet-wide stops that this cluster stores.
-    stops: Arc<[FleetStop]>,
+    /// Whether the cluster has returned from an outage, and the stops of the other clusters have not been read since.
+    has_returned: bool,
 }
 
 /// The reason why a wait has ended.
@@ -144,7 +143,7 @@ impl<P: Process> Daemon<P> {
             unwatched_session: None,
             is_watch_due: Signal::default(),
             standing: None,
-            stops: Arc::default(),
+            has_returned: false,
         }
     }
 

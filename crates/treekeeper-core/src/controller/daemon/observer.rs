@@ -11,6 +11,7 @@ use futures_util::future::{join, join3};
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
+use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
@@ -50,6 +51,8 @@ pub struct Observer<P: Process> {
     pub(super) service: P::Service,
     /// The watches of the daemon's session, if the servers support them.
     pub(super) watching: Option<Arc<WatchesOf<P>>>,
+    /// The fleet, whose other clusters depend on the stops that this one stores.
+    pub(super) membership: Option<Membership>,
     /// Whether drift detection is enabled.
     pub(super) is_comparing: bool,
     /// The token that stops the observer.
@@ -143,7 +146,7 @@ impl<P: Process> Observer<P> {
         };
         let at = utc(self.runtime().time());
         let (cluster, contenders) = status::look(session, self.service.rules().lock).await?;
-        let pauses = status::pauses(session).await;
+        let pauses = Membership::pauses(self.membership.as_ref(), session).await;
         let mut read = ReadingReport::of(&cluster, &contenders, Drift::Unknown(UnknownDrift::NotCompared))
             .with_follow_ups(&status::follow_ups(session).await?);
         self.board.amend(edition, |known| {
@@ -167,7 +170,8 @@ impl<P: Process> Observer<P> {
             known.cluster = Some((read, at));
             known.away = known.away.take().filter(|_| self.is_disconnected());
             if let Ok(pauses) = pauses {
-                known.note_pauses(pauses);
+                let now = self.runtime().time();
+                known.note_pauses(pauses.map(|it| it.lasting(now).cloned().collect()));
             }
         });
         Ok(())

@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures_util::future::join;
 
 use super::process::{Process, Progress, SessionOf};
+use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
-use crate::controller::store::pauses;
 use crate::exchange::{Client, Elected};
 use crate::model::ClusterVersion;
 use crate::model::cluster::ClusterReading;
@@ -64,7 +64,8 @@ impl<P: Process> Daemon<P> {
         let now = self.runtime.time();
         // An interrupted sync sets the same version as a pause, but must be finished.
         let hosts = cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying();
-        let pauses = match pauses::pauses(session).await {
+        let read = Membership::pauses(self.membership.as_ref(), session).await;
+        let pauses = match read.and_then(|read| read) {
             Ok(pauses) => pauses,
             Err(problem) => {
                 let until = Some(self.now() + UNREADABLE_HOLD);
@@ -99,7 +100,6 @@ impl<P: Process> Daemon<P> {
         }
         self.handle_event(Event::Held(holds));
         self.known.note_pauses(Ok(lasting));
-        self.stops = pauses.stops.into();
     }
 
     /// Reads the queued requests. An action stays queued until it has run.

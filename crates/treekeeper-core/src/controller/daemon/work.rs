@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process, Progress, WatchesOf};
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
+use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::{pauses, status};
@@ -45,6 +46,7 @@ impl<P: Process> Daemon<P> {
             service: self.service.clone(),
             ended: Default::default(),
             watching: self.watching.clone(),
+            membership: self.membership.clone(),
             is_comparing: self.reconciler.is_comparing(),
         }
     }
@@ -155,6 +157,9 @@ impl<P: Process> Daemon<P> {
             // Expire the cache even if drift detection is off.
             link.rescan(self.schedule.rescan);
         }
+        if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.away.is_some()) {
+            self.look_for_stops(cancel).await;
+        }
         self.apply_fleet_stop(link, cancel).await?;
         Ok(match work {
             Work::Join => Ending::Succeeded,
@@ -210,7 +215,12 @@ impl<P: Process> Daemon<P> {
         self.process.record(Progress::Reading);
         let session = link.session();
         let stored = self.stored_ledger(session).await;
-        let read = status::look(session, self.rules.lock).await?;
+        let read = status::look(session, self.rules.lock).await;
+        if read.as_ref().is_err_and(|problem| problem.kind == Kind::Denied) {
+            // The other clusters still depend on the stops that this one stores.
+            Membership::pauses(self.membership.as_ref(), session).await.ok();
+        }
+        let read = read?;
         // The watches report all later writes, so that nothing is missed between the read and the watch.
         self.watch(link, &read.0).await;
         self.coordinate_replicas(session, &read.0).await?;
@@ -247,7 +257,7 @@ impl<P: Process> Daemon<P> {
             }
         }
         self.known.cluster = Some((report, at));
-        self.known.away = None;
+        self.has_returned |= self.known.away.take().is_some();
     }
 
     /// Records that the cluster is unreachable or unreadable, and logs each new reason once.

@@ -6,6 +6,7 @@ use crate::exchange::{Found, Node, update_own};
 use crate::model::ZnodePath;
 use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
 use crate::operation::{Failure, HeldDrift, Timestamp};
+use crate::promotion::StoredStops;
 use crate::reconciler::{HEALS_PATH, Heals};
 use crate::report::problem::{Kind, Problem};
 
@@ -15,6 +16,11 @@ use crate::report::problem::{Kind, Problem};
 /// Fails on invalid data, NoAuth or a lost session.
 pub async fn pauses(session: &impl ClusterClient) -> Result<Pauses, Problem> {
     stored(session).await?
+}
+
+/// Records the stops of a cluster from the result of [`stored`].
+pub fn note_stops(stops: &mut StoredStops, read: &Result<Pauses, Problem>) {
+    stops.note(read.as_ref().map(|it| &it.stops[..]).map_err(Problem::message));
 }
 
 /// Applies `change` to the stored pauses, and returns the previous pauses.

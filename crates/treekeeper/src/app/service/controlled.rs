@@ -17,7 +17,7 @@ use treekeeper_core::operation::{Event, Outcome, Receipt};
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 
-use super::{ClusterService, Detail, Run, StageGates, blocking};
+use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::app::deploy::follow_up::{Steps, run_optional};
 use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::sync;
@@ -51,8 +51,8 @@ impl Service for ClusterService {
             has_steps: syncer.is_some_and(|it| it.policy.follow_ups.are_any()),
             on_refusal: syncer.and_then(|it| it.on_refusal),
             is_in_stage: syncer.is_some_and(|it| it.is_in_stage),
-            stage: self.stage.as_ref().map(StageGates::record),
-            section: self.section.clone(),
+            stage: self.stage(),
+            section: self.gates.as_ref().map(|it| it.cluster.clone()),
             newest: self.newest.clone(),
             is_daemon: self.is_daemon,
             is_automatic: self.is_daemon && syncer.is_none_or(|it| it.order.is_none()),
@@ -177,7 +177,7 @@ impl Service for ClusterService {
     }
 
     async fn members(&self, cancel: &CancellationToken) -> Vec<Member> {
-        match &self.stage {
+        match &self.gates {
             Some(gates) => gates.fleet.members(cancel).await,
             None => Vec::new(),
         }
@@ -238,9 +238,9 @@ impl ClusterService {
         Ok(TreeReader::new(self.repository()?, &self.syncer()?.policy.rules))
     }
 
-    fn gates(&self) -> Result<&StageGates, Problem> {
-        self.stage
+    fn gates(&self) -> Result<&FleetGates, Problem> {
+        self.gates
             .as_ref()
-            .ok_or_else(|| Problem::error("the cluster is in no stage"))
+            .ok_or_else(|| Problem::error("the cluster is in no fleet"))
     }
 }

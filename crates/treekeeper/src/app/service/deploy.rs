@@ -110,7 +110,7 @@ impl ClusterService {
         mut request: SyncRequest,
         run: &mut Run<'_>,
     ) -> Result<Receipt, Problem> {
-        request.revision = self.stage.as_ref().map(|_| saved.revision.to_string());
+        request.revision = self.stage().map(|_| saved.revision.to_string());
         let facts = deploy::admit(self, &mut request, Mode::Apply, run).await?;
         let (syncer, repository) = (self.syncer()?, self.repository()?.clone());
         let job = sync::apply(syncer, repository.clone(), Arc::clone(saved), &request);

@@ -6,11 +6,13 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, OptionFuture};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::code::Code;
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::model::Revision;
+use treekeeper_core::model::pauses::Pauses;
 use treekeeper_core::operation::{Failure, Timestamp};
 use treekeeper_core::promotion::{Branch, ClusterBlocker, ClusterHealth, Facts, Ledger, Member};
 use treekeeper_core::report::fleet::FleetReport;
@@ -20,7 +22,7 @@ use treekeeper_core::report::status::ClusterStatus;
 
 use super::answer::{Answer, StatusAnswer};
 use super::query::{Preview, Query, SyncPreview};
-use super::{ClusterService, FleetFacts, Run, StageGates};
+use super::{ClusterService, FleetFacts, FleetGates, Run};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
 use crate::app::operate::ledger;
@@ -39,10 +41,10 @@ const PLANS_MAX: usize = 4;
 /// How long the comparison of one cluster may take while git cannot be reached.
 const WITHOUT_GIT_MAX: Duration = Duration::from_secs(5);
 
-/// Reads the other clusters of a command's configuration when a stage's gates need them.
+/// Reads the other clusters of a command's configuration when the fleet's gates need them.
 struct DirectFleetFacts {
     overrides: Overrides,
-    stage: String,
+    stage: Option<String>,
 }
 
 impl FleetFacts for DirectFleetFacts {
@@ -53,14 +55,24 @@ impl FleetFacts for DirectFleetFacts {
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>> {
         Box::pin(async move {
             let fleet = FleetSettings::read(&self.overrides)?;
-            let last = fleet.stages.iter().position(|stage| stage.name == self.stage);
+            let last = fleet
+                .stages
+                .iter()
+                .position(|it| Some(&it.name) == self.stage.as_ref());
             survey(&fleet, last, tip, cancel).await
         })
     }
 
     fn members<'a>(&'a self, cancel: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>> {
-        let read = async move { members(&FleetSettings::read(&self.overrides)?, None, cancel).await };
-        Box::pin(async move { read.await.unwrap_or_default() })
+        Box::pin(async move {
+            // A configuration that is invalid as a fleet cannot have stored a stop either.
+            let fleet = FleetSettings::read(&self.overrides).ok();
+            let Some(fleet) = fleet.filter(|it| it.clusters.len() > 1 || self.stage.is_some()) else {
+                return Vec::new();
+            };
+            let read = members(&fleet, |it| it.stage.is_some(), cancel).await;
+            read.unwrap_or_default()
+        })
     }
 
     fn connection(&self, cluster: &str) -> Option<SessionOptions> {
@@ -93,33 +105,26 @@ impl FleetFacts for Facts {
 }
 
 impl ClusterService {
-    /// Returns the service of the cluster that a command selects, with the gates of its stage.
+    /// Returns the service of the cluster that a command selects, with the gates of its fleet.
     ///
     /// # Errors
     /// Fails if the configuration cannot be read, or the connection settings cannot be used.
     pub fn open(overrides: &Overrides) -> Result<ClusterService, Problem> {
         let settings = Settings::read(overrides)?;
-        let stage = settings
-            .stage()
-            .map(|stage| stage.name.clone())
-            .unwrap_or_default();
         let survey = DirectFleetFacts {
             overrides: overrides.clone(),
-            stage,
+            stage: settings.stage().map(|stage| stage.name.clone()),
         };
-        Ok(ClusterService::new(&settings)?.in_stage(&settings, Arc::new(survey)))
+        Ok(ClusterService::new(&settings)?.in_fleet(&settings, Arc::new(survey)))
     }
 
-    pub(super) fn in_stage(self, settings: &Settings, fleet: Arc<dyn FleetFacts>) -> ClusterService {
-        let gates = |stage| StageGates {
+    pub(super) fn in_fleet(self, settings: &Settings, fleet: Arc<dyn FleetFacts>) -> ClusterService {
+        let gates = settings.has_section().then(|| FleetGates {
             cluster: settings.cluster_name(),
-            stage,
+            stage: settings.stage().map(|stage| stage.name.clone()),
             fleet,
-        };
-        ClusterService {
-            stage: settings.stage().map(|stage| stage.name.clone()).map(gates),
-            ..self
-        }
+        });
+        ClusterService { gates, ..self }
     }
 
     /// Returns the service of a fleet member, which shares its commit cache with the others and has a short connect
@@ -135,7 +140,7 @@ impl ClusterService {
     }
 }
 
-/// Reads the branch, and the clusters of all stages up to `last`, or all clusters. Without a known `tip`, it fetches.
+/// Reads the branch and the clusters; of the stages after `last`, only the stops. Without a known `tip`, it fetches.
 ///
 /// # Errors
 /// Fails if git fails or the call is cancelled. A cluster that cannot be read is reported as unreachable.
@@ -154,15 +159,7 @@ pub async fn survey(
                 .map(Option::unwrap_or_default),
         }
     };
-    let members = async {
-        let read = members(fleet, last, cancel).await?;
-        // Only another cluster can reveal a stop that this one has missed.
-        let is_alone = last.is_some() && read.iter().filter(|it| it.unreachable.is_none()).count() == 1;
-        if is_alone && read.iter().all(|it| it.unreachable.is_none() || it.stage > last) {
-            return members(fleet, None, cancel).await;
-        }
-        Ok(read)
-    };
+    let members = members(fleet, |it| last.is_none() || it.stage <= last, cancel);
     let (branch, members) = tokio::join!(branch, members);
     with_trees(fleet, branch.map(Arc::new)?, members?).await
 }
@@ -210,16 +207,16 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
         }
         branches
     };
-    let (branches, members) = tokio::join!(fetching, members(fleet, None, cancel));
+    let (branches, members) = tokio::join!(fetching, members(fleet, |_| true, cancel));
     let branch_of = |repository: &Repository| branches[&repository.origin()].clone().unwrap_or_default();
     let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
         let service = match &member.unreachable {
-            Some(why) if !member.is_denied => Err(Problem::error(why)),
+            Some(why) if !member.has_unreadable_record => Err(Problem::error(why)),
             _ => ClusterService::of_member(settings, repository),
         };
         let service = service.map(|it| {
-            it.in_stage(settings, facts.clone())
+            it.in_fleet(settings, facts.clone())
                 .with_known_tip(branch_of(repository).tip().cloned())
         });
         let answer = async { Box::pin(status(&service?, cancel)).await }.await;
@@ -349,33 +346,33 @@ pub fn folded<'a>(answers: impl Iterator<Item = (&'a str, Result<&'a Answer, &'a
     }))
 }
 
-/// Reads the clusters of all stages up to `last`, or all clusters.
+/// Reads the stops that each cluster stores, and the state of the clusters that are needed.
 pub(super) async fn members(
     fleet: &FleetSettings,
-    last: Option<usize>,
+    is_needed: impl Fn(&Member) -> bool,
     cancel: &CancellationToken,
 ) -> Result<Vec<Member>, Problem> {
-    let read = async |(member, cluster): (Member, &Settings)| {
-        if last.is_some() && member.stage > last {
-            return member;
-        }
-        match standing(cluster).await {
-            Ok((standing, pause_failure)) => {
-                // The pauses of an earlier stage may hold a stop for the cluster that is about to sync.
-                let unreachable = pause_failure.filter(|_| member.stage < last);
-                Member {
-                    standing,
-                    is_denied: unreachable.is_some(),
-                    unreachable,
-                    ..member
-                }
+    let read = async |(mut member, cluster): (Member, &Settings)| {
+        let read = async {
+            let connection = with_short_connect_timeout(cluster.connection()?.for_reading());
+            let session = Session::open(&connection).await?;
+            let pauses = pauses::stored(&session).await?;
+            pauses::note_stops(&mut member.stops, &pauses);
+            let read = is_needed(&member).then(|| standing(cluster, &session, pauses));
+            let read = OptionFuture::from(read).await;
+            session.close().await;
+            read.transpose()
+        };
+        match read.await {
+            Ok(None) => {}
+            Ok(Some(standing)) => (member.standing, member.unreachable) = (standing, None),
+            Err(problem) => {
+                member.unreachable = Some(problem.message().to_owned());
+                member.has_unreadable_record =
+                    problem.kind == Kind::Denied || problem.code() == Some(Code::SERVER_REFUSED);
             }
-            Err(problem) => Member {
-                unreachable: Some(problem.message().to_owned()),
-                is_denied: problem.kind == Kind::Denied,
-                ..member
-            },
         }
+        member
     };
     let all = stream::iter(fleet.members().into_iter().zip(&fleet.clusters))
         .map(read)
@@ -384,43 +381,34 @@ pub(super) async fn members(
     read.ok_or_else(|| Failure::interrupted_before_writing().into())
 }
 
-/// Reads the state of a cluster, and why its pauses cannot be read, if so.
-async fn standing(cluster: &Settings) -> Result<(ClusterHealth, Option<String>), Problem> {
-    let session = Session::open(&with_short_connect_timeout(cluster.connection()?.for_reading())).await?;
-    let read = async {
-        let hosts = host_rules(&cluster.config.hosts)?;
-        let (ledger, reading) = if let Some(check) = cluster.health()? {
-            let (mut ledger, reading) = ledger::read(&session).await?;
-            ledger.observe(&reading, (&hosts, &check.rules), Timestamp::now());
-            (ledger, reading)
-        } else {
-            let reading = zk::read_cluster(&session, treekeeper_core::operation::Depth::Permitted).await?;
-            (
-                Ledger {
-                    current: reading.current(),
-                    ..Ledger::default()
-                },
-                reading,
-            )
-        };
-        let now = Timestamp::now();
-        let mut standing = ClusterHealth::of(&reading, ledger, &hosts, now);
-        let pauses = match pauses::stored(&session).await? {
-            Ok(pauses) => pauses,
-            Err(problem) => {
-                let why = problem.message().to_owned();
-                standing.add_blocker(Some((ClusterBlocker::Unknown, why.clone())));
-                return Ok((standing, Some(why)));
-            }
-        };
-        let is_paused = pauses.syncing_until(now).is_some();
-        standing.stops = pauses.stops.into();
-        standing.add_blocker(
-            is_paused.then(|| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
-        );
-        Ok((standing, None))
+/// Reads the state of a cluster with these pauses.
+async fn standing(
+    cluster: &Settings,
+    session: &Session,
+    pauses: Result<Pauses, Problem>,
+) -> Result<ClusterHealth, Problem> {
+    let hosts = host_rules(&cluster.config.hosts)?;
+    let (ledger, reading) = if let Some(check) = cluster.health()? {
+        let (mut ledger, reading) = ledger::read(session).await?;
+        ledger.observe(&reading, (&hosts, &check.rules), Timestamp::now());
+        (ledger, reading)
+    } else {
+        let reading = zk::read_cluster(session, treekeeper_core::operation::Depth::Permitted).await?;
+        (
+            Ledger {
+                current: reading.current(),
+                ..Ledger::default()
+            },
+            reading,
+        )
     };
-    let standing = read.await;
-    session.close().await;
-    standing
+    let now = Timestamp::now();
+    let mut standing = ClusterHealth::of(&reading, ledger, &hosts, now);
+    standing.add_blocker(match pauses {
+        Ok(pauses) => pauses
+            .syncing_until(now)
+            .map(|_| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
+        Err(problem) => Some((ClusterBlocker::Unknown, problem.message().to_owned())),
+    });
+    Ok(standing)
 }

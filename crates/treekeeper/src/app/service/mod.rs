@@ -51,9 +51,7 @@ pub struct ClusterService {
     repository: Result<Repository, Problem>,
     has_repository: bool,
     health: Result<Option<HealthCheck>, Problem>,
-    stage: Option<StageGates>,
-    /// The name of the cluster's section, if a daemon serves it from one.
-    section: Option<String>,
+    gates: Option<FleetGates>,
     /// The tip of the branch, if the caller has fetched it.
     newest: Option<Revision>,
     /// Whether the service runs in a daemon, whose watcher responds to failures and retries pending steps.
@@ -64,22 +62,12 @@ pub struct ClusterService {
     is_one_of_several: bool,
 }
 
-/// A cluster's membership in a stage, and the source of the facts for the stage's gates.
+/// A cluster's membership in a fleet, and the source of the facts for the fleet's gates.
 #[derive(Clone)]
-pub struct StageGates {
+pub struct FleetGates {
     pub cluster: String,
-    pub stage: String,
+    pub stage: Option<String>,
     pub fleet: Arc<dyn FleetFacts>,
-}
-
-impl StageGates {
-    /// Returns the record of its stage that the cluster stores.
-    pub fn record(&self) -> StageRecord {
-        StageRecord {
-            name: self.stage.clone(),
-            cluster: self.cluster.clone(),
-        }
-    }
 }
 
 /// The source of the facts by which stages decide.
@@ -91,7 +79,7 @@ pub trait FleetFacts: Send + Sync {
         cancel: &'a CancellationToken,
     ) -> LocalBoxFuture<'a, Result<Facts, Problem>>;
 
-    /// Returns the clusters of all stages, without asking git.
+    /// Returns the clusters of the fleet, without asking git. Without stages, it may read only their stops.
     fn members<'a>(&'a self, cancel: &'a CancellationToken) -> LocalBoxFuture<'a, Vec<Member>>;
 
     /// Returns the session options of one of the clusters.
@@ -114,8 +102,7 @@ impl ClusterService {
             has_repository: settings.has_repository(),
             health: settings.health(),
             lock: settings.lock(),
-            stage: None,
-            section: None,
+            gates: None,
             newest: None,
             is_daemon: false,
             changes_max: CHANGES_SHOWN_MAX,
@@ -130,7 +117,7 @@ impl ClusterService {
         syncer: Syncer,
         repository: Repository,
         health: Option<HealthCheck>,
-        (stage, section): (Option<StageGates>, Option<String>),
+        gates: Option<FleetGates>,
     ) -> ClusterService {
         ClusterService {
             connection: syncer.connection.clone(),
@@ -140,13 +127,21 @@ impl ClusterService {
             repository: Ok(repository),
             has_repository: true,
             health: Ok(health),
-            stage,
-            section,
+            gates,
             newest: None,
             is_daemon: true,
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
         }
+    }
+
+    /// Returns the record of its stage that the cluster stores, if the gates of a stage apply.
+    fn stage(&self) -> Option<StageRecord> {
+        let gates = self.gates.as_ref()?;
+        Some(StageRecord {
+            name: gates.stage.clone()?,
+            cluster: gates.cluster.clone(),
+        })
     }
 
     /// Returns the problem of each part that is configured and cannot be used.

@@ -151,7 +151,7 @@ impl ClusterService {
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
         let is_outdated = match &ahead {
             Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current.as_str()),
-            None => is_rolled_back || self.stage.is_some(),
+            None => is_rolled_back || self.stage().is_some(),
         };
         if !is_outdated || is_fetched || self.newest.is_some() {
             return ahead;
@@ -184,12 +184,12 @@ impl ClusterService {
             commit: tip.clone(),
             wait: None,
         };
-        if let Some(gates) = self.stage.as_ref().filter(|_| known.is_behind()) {
+        if let (Some(gates), Some(stage), true) = (&self.gates, self.stage(), known.is_behind()) {
             let Ok(facts) = gates.fleet.facts(Some(&tip), run.cancel).await else {
                 return;
             };
             let decided = facts
-                .stage(&gates.stage)
+                .stage(&stage.name)
                 .map(|stage| facts.decide(stage, Timestamp::now()));
             let outlook = decided.unwrap_or_default().outlook(&gates.cluster);
             known.note_outlook(&outlook);

@@ -179,7 +179,7 @@ pub async fn run(
     // Only a rollback needs more than a connection to each cluster.
     let (members, repositories) = if request.action.takes_lock() {
         (
-            fleet::members(settings, None, cancel).await?,
+            fleet::members(settings, |_| true, cancel).await?,
             settings.repositories()?,
         )
     } else {
@@ -194,7 +194,7 @@ pub async fn run(
         let service = ClusterService::new(cluster).map(|service| match repositories.get(place) {
             Some(shared) => ClusterService {
                 repository: Ok(shared.clone()),
-                ..service.in_stage(cluster, facts.clone())
+                ..service.in_fleet(cluster, facts.clone())
             },
             None => service,
         });

@@ -114,6 +114,11 @@ impl Settings {
         })
     }
 
+    /// Returns whether the cluster has a `[clusters.NAME]` section.
+    pub fn has_section(&self) -> bool {
+        self.section.is_some()
+    }
+
     /// Returns the stage of the cluster, if it is in one.
     pub fn stage(&self) -> Option<&Stage> {
         self.stage.as_ref()

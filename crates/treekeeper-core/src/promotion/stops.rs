@@ -1,0 +1,30 @@
+//! The stops that clusters store for those that a stop of several clusters did not reach.
+//!
+//! Any cluster may be the only one that stores a stop, so a cluster that is online with unreadable pauses holds back
+//! the deployments of all others. A cluster that cannot be reached does not: one outage would halt the whole fleet.
+
+use super::facts::{Facts, Member};
+use super::wait::Wait;
+use crate::model::fleet_stop::FleetStop;
+
+impl Facts {
+    /// Returns the stop that other clusters store for this cluster, if it has not been applied yet.
+    pub fn stop_due(&self, member: &Member) -> Option<&FleetStop> {
+        let own = member.stops.known.iter().find(|it| it.names(&member.name));
+        let all = self.members.iter().flat_map(|it| it.stops.known.iter());
+        let news = all.filter(|it| it.is_after(own) && it.names(&member.name));
+        news.max_by_key(|it| (it.at, !it.is_lifted))
+            .filter(|it| !it.is_lifted)
+    }
+
+    /// Returns the wait of a cluster for which another cluster may store a stop that cannot be read.
+    pub fn unread_stops(&self, member: &Member) -> Option<Wait> {
+        let mut others = self.members.iter().filter(|it| it.name != member.name);
+        others.find_map(|it| {
+            Some(Wait::UnreadStops {
+                why: it.stops.failure.clone()?,
+                cluster: it.name.clone(),
+            })
+        })
+    }
+}

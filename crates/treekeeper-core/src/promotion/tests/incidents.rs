@@ -75,3 +75,18 @@ fn a_wait_for_an_approval_makes_a_stage_stuck_only_if_the_others_went_ahead() {
         assert_eq!((backlog.waiting, backlog.stuck.is_some()), (1, is_stuck));
     }
 }
+
+#[test]
+fn unreadable_stops_hold_the_other_clusters_even_after_a_promotion_or_an_interruption() {
+    let mut facts = fleet('3', &["1+ 2+"], &["1+", "1+"]);
+    prod(&mut facts).max_parallel = Some(1);
+    facts.members[2].stops.note(Err("denied"));
+    let held = "but prod-2 may store a stop for this cluster, and its pauses are unreadable (denied)";
+    let expected = |next| format!("dev-1: 3, {held}; prod-1: {next}, {held}; prod-2: {next}");
+    assert_eq!(aims(&facts, 0), expected(2));
+    grant(&mut facts, Grant::Promote, '3').unwrap();
+    facts.members[0].standing.applying = Some(commit('3'));
+    assert_eq!(aims(&facts, 60), expected(3));
+    facts.members[2].stops.note(Ok(&[]));
+    assert!(aims(&facts, 60).starts_with("dev-1: 3; prod-1: 3; prod-2: 3, but"));
+}

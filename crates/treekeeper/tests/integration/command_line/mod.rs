@@ -71,6 +71,7 @@ mod machine;
 mod man;
 mod markdown;
 mod minimal;
+mod missed_stops;
 mod mounts;
 mod never_overwrite;
 mod notifications;

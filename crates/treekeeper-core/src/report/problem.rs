@@ -130,6 +130,11 @@ impl Problem {
         self
     }
 
+    /// Returns whether a server has answered, but a record is denied or damaged.
+    pub fn is_of_record(&self) -> bool {
+        self.kind == Kind::Denied || self.code() == Some(Code::SERVER_REFUSED)
+    }
+
     /// Returns the code that `explain` describes, if there is one.
     pub fn code(&self) -> Option<Code> {
         self.failure.code

@@ -128,8 +128,8 @@ impl<P: Process> Daemon<P> {
         }
         self.read(&cluster, (&contenders, &steps), read_at);
         match done {
-            // The cluster is reachable, and its health names the denied znode.
-            Err(problem) if problem.kind == Kind::Denied && self.known.unread().is_some() => {
+            // The cluster is reachable, and its health names the denied or damaged znode.
+            Err(problem) if problem.is_of_record() && self.known.unread().is_some() => {
                 self.process.record(Progress::Unreadable(&problem));
                 Ok(Ending::Failed)
             }

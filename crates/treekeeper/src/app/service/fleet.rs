@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::pauses::Pauses;
@@ -26,7 +25,7 @@ use super::{ClusterService, FleetFacts, FleetGates, Run};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
 use crate::app::operate::ledger;
-use crate::app::problem::{Kind, Problem};
+use crate::app::problem::Problem;
 use crate::app::promotion::grant::{check_stages, commit_named};
 use crate::app::promotion::trees::TreeReader;
 use crate::app::repository::Repository;
@@ -368,8 +367,7 @@ pub(super) async fn members(
             Ok(Some(standing)) => (member.standing, member.unreachable) = (standing, None),
             Err(problem) => {
                 member.unreachable = Some(problem.message().to_owned());
-                member.has_unreadable_record =
-                    problem.kind == Kind::Denied || problem.code() == Some(Code::SERVER_REFUSED);
+                member.has_unreadable_record = problem.is_of_record();
             }
         }
         member

@@ -1,6 +1,9 @@
-//! A hotfix under a pause of self-healing survives a sync that cannot read the pause.
+//! Unreadable pauses and damaged records: a sync keeps a hotfix, and the status stays available.
+
+use treekeeper_testkit::waiting::wait;
 
 use super::scene::Scene;
+use super::serve::get;
 use super::unreadable_hosts::{hide, reveal};
 use crate::support::fleet::Fleet;
 
@@ -116,4 +119,31 @@ fn damaged_pauses_hide_neither_the_status_nor_a_verdict() {
     fleet.push(3);
     hide(session, "/treekeeper/promotion");
     assert!(state(&passed).contains("dev   unknown"), "{}", state(&passed));
+}
+
+#[test]
+fn a_damaged_ledger_makes_a_cluster_unknown_and_not_unreachable() {
+    let fleet = Fleet::new(&["dev-1"]);
+    fleet.configure("[[stage]]\nname = 'dev'\n");
+    let commit = fleet.push(1);
+    fleet.run("sync --wait --cluster dev-1").expect(0);
+    fleet.clusters["dev-1"].1.set("/treekeeper/promotion", b"{");
+    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let server = format!(" --server http://{address}");
+    let shown = |command: &str| fleet.run(command).stdout;
+    wait("a failed poll", || {
+        let metrics = get(&address, "/metrics").1;
+        metrics.lines().any(|it| {
+            it.starts_with("treekeeper_reconcil") && it.contains("\"failed\"") && !it.ends_with(" 0")
+        })
+    });
+    for place in ["", &server] {
+        for command in ["fleet".to_owned(), format!("fleet --commit {commit}")] {
+            let printed = shown(&format!("{command}{place}"));
+            assert!(
+                printed.contains("unknown") && !printed.contains("unreachable"),
+                "{printed}"
+            );
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! All clusters of a daemon, as the HTTP server sees them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -101,12 +102,37 @@ impl Fleet {
             .for_each(|cluster| cluster.handle.note(note.clone()));
     }
 
+    /// Returns the facts for a view, without the stops that a sync which is still running has lifted.
+    pub fn shown_facts(&self) -> Facts {
+        let mut facts = self.promoter.facts();
+        for Member { name, standing, .. } in &mut facts.members {
+            if matches!(standing.trouble, Some((ClusterBlocker::Stopped, _)))
+                && let Some(reading) = self
+                    .cluster(name)
+                    .and_then(|it| it.handle.snapshot().report.reading)
+                && !reading.stopped
+            {
+                standing.trouble = None;
+            }
+        }
+        facts
+    }
+
     /// Returns the view of all clusters.
     pub fn report(&self) -> FleetReport {
         let statuses = self
             .clusters
             .iter()
             .map(|it| (it.name.clone(), it.handle.snapshot().report));
+        let (statuses, mut facts) = (statuses.collect::<BTreeMap<_, _>>(), self.shown_facts());
+        // A status shows a commit as soon as it is written, but the facts only after its reloads and hooks.
+        for member in &mut facts.members {
+            let reading = statuses.get(&member.name).and_then(|it| it.reading.as_ref());
+            let written = reading.and_then(|it| it.reading().current());
+            if written.is_some() && written.as_ref() != member.current() {
+                Arc::make_mut(&mut member.standing.ledger).current = written;
+            }
+        }
         let failures = self
             .sources
             .iter()
@@ -115,7 +141,7 @@ impl Fleet {
             problems: failures
                 .map(|(since, it)| format!("git fetch has been failing since {since}: {}", it.message))
                 .collect(),
-            ..FleetReport::of(&self.promoter.facts(), &statuses.collect(), Timestamp::now())
+            ..FleetReport::of(&facts, &statuses, Timestamp::now())
         };
         let backlogs = self.promoter.backlogs();
         for stage in &mut report.stages {

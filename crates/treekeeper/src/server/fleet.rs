@@ -137,7 +137,7 @@ impl RequestContext {
     /// Resolves an id, a tag or a branch to a commit, and returns it with facts that include it.
     pub(super) async fn followed(&self, revision: &str) -> Result<(Revision, Facts), Problem> {
         check_stages(&self.fleet.promoter.facts().stages)?;
-        Ok((self.fleet.resolve(revision).await?, self.fleet.promoter.facts()))
+        Ok((self.fleet.resolve(revision).await?, self.fleet.shown_facts()))
     }
 
     /// Returns the view of the stages in which the caller has a role.

@@ -7,6 +7,7 @@ use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::unreadable_hosts::{hide, reveal};
 use crate::support::fleet::Fleet;
+use crate::support::foreground::Foreground;
 use crate::support::other_client;
 
 const PAUSES: &str = "/treekeeper/pauses";
@@ -184,16 +185,49 @@ fn a_daemon_goes_on_once_the_damaged_pauses_are_deleted_and_a_rollback_never_wai
     }
 }
 
+/// Returns a hook that creates the file `began`, and runs until the file `end` exists.
+fn slow_hook(fleet: &Fleet) -> String {
+    let hook = format!(
+        "cd {}; touch began; for i in $(seq 3000); do test -e end && break; sleep 0.1; done",
+        fleet.treekeeper.home().display()
+    );
+    format!("[[after_sync]]\npaths = ['/app/**']\ntimeout = '5min'\nrun = ['sh', '-c', {hook:?}]\n")
+}
+
+#[test]
+fn the_fleet_view_shows_what_a_running_sync_has_written() {
+    let fleet = Fleet::new(&["dev-1"]);
+    let stage = "[[stage]]\nname = 'dev'\n";
+    fleet.configure(stage);
+    let first = fleet.push(1);
+    fleet.run("sync --wait --cluster dev-1").expect(0);
+    fleet.run("stop --cluster dev-1").expect(0);
+    fleet.configure(&(slow_hook(&fleet) + stage));
+    let second = fleet.push(2);
+    fleet.treekeeper.file("token", fleet.token("ada --role admin"));
+    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let remote = |command: &str| format!("{command} --server http://{address} --token-file token");
+    wait("the stop", || fleet.run(&remote("fleet --exit-code")).status == 5);
+    let sync = remote("sync --force --cluster dev-1");
+    let _sync = Foreground::start(&fleet.treekeeper, &sync.split(' ').collect::<Vec<_>>());
+    wait("the hook", || fleet.treekeeper.home().join("began").exists());
+    wait("the written commit", || {
+        let shown = fleet.run(&remote("fleet")).stdout;
+        shown.contains(&second[..12]) && !shown.contains(&first[..12]) && !shown.contains("stopped")
+    });
+    let progress = fleet.run(&remote(&format!("fleet --commit {second}"))).stdout;
+    assert!(progress.contains("deploying"), "{progress}");
+    let status = remote("status --cluster dev-1");
+    wait("the running sync", || {
+        fleet.run(&status).stdout.contains("running an action")
+    });
+    fleet.treekeeper.file("end", "");
+}
+
 #[test]
 fn a_daemon_finds_a_stop_in_a_cluster_that_is_busy() {
     let mut fleet = Fleet::new(&["a", "b"]);
-    let home = fleet.treekeeper.home().to_owned();
-    let hook = format!(
-        "cd {}; touch began; for i in $(seq 3000); do test -e end && break; sleep 0.1; done",
-        home.display()
-    );
-    let more =
-        format!("[[after_sync]]\npaths = ['/app/**']\ntimeout = '5min'\nrun = ['sh', '-c', {hook:?}]\n");
+    let (home, more) = (fleet.treekeeper.home().to_owned(), slow_hook(&fleet));
     fleet.configure("");
     fleet.push(1);
     for command in [

@@ -125,6 +125,9 @@ impl Checker {
         writes: usize,
         text: &str,
     ) {
+        // The reason of a stop can quote the outcome of an earlier sync.
+        let is_own = |line: &&str| !line.starts_with("refused: the cluster is stopped by ");
+        let text = text.lines().filter(is_own).collect::<Vec<_>>().join("\n");
         let words = step.map(|(step, steps)| format!("{step} of {steps} batches were applied"));
         let is_reported = match &words {
             Some(words) => text.contains(words),

@@ -106,7 +106,7 @@ pub async fn admit<S: Service>(
             admission::without_unread_stops(request, facts, member);
             if let Some(stop) = facts.stop_due(member).filter(|_| mode == Mode::Apply) {
                 let is_new = Box::pin(fleet_stop::apply(service, (name, stop), run.link, cancel)).await?;
-                // Whoever forces this sync has not seen that stop.
+                // A forced sync must not override a stop that the operator has not seen yet.
                 request.grants.force &= !is_new;
             }
         }

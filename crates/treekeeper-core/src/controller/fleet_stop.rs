@@ -20,7 +20,7 @@ const LOOKED_AT_MAX: usize = 8;
 /// How long a cluster may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// Reads the stops of the other clusters on new sessions, first of those that the daemon has lost.
+/// Reads the stops of the other clusters on new sessions, starting with the clusters marked as unreachable.
 pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .. }: &Membership) {
     let mut others = promoter.facts().members;
     others.retain(|it| it.name != *name);

@@ -87,7 +87,7 @@ impl Promoter {
         self.state.get().facts.clone()
     }
 
-    /// Returns a copy of the facts once the new clusters have been read, or have had their time.
+    /// Returns a copy of the facts after the first read of each new cluster has finished or timed out.
     pub async fn complete_facts(&self, runtime: &impl Runtime) -> Facts {
         let mut state = self.state.subscribe();
         let read = async {

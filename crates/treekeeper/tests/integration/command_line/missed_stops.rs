@@ -258,6 +258,36 @@ fn a_daemon_finds_a_stop_in_a_cluster_that_is_busy() {
 }
 
 #[test]
+fn a_stop_stays_lifted_if_only_a_busy_cluster_stores_the_resume() {
+    let fleet = Fleet::new(&["busy", "stale", "target"]);
+    fleet.configure("");
+    fleet.push(1);
+    fleet.run("sync --cluster busy").expect(0);
+    for name in ["stale", "target"] {
+        for command in ["sync", "pause --sync --until 1h"] {
+            fleet.run(&format!("{command} --cluster {name}")).expect(0);
+        }
+    }
+    fleet.configure(&slow_hook(&fleet));
+    let due = fleet.push(2);
+    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    wait("the hook", || fleet.treekeeper.home().join("began").exists());
+    fleet.run("stop --all").expect(0);
+    let stale = &fleet.clusters["stale"].1;
+    let stop = stale.get(PAUSES);
+    stale.set(PAUSES, b"{");
+    fleet.run("resume --all").expect(0);
+    let status = format!("status --cluster target --server http://{address}");
+    wait("the hold", || {
+        fleet.run(&status).stdout.contains("may store a stop")
+    });
+    fleet.clusters["target"].1.delete(PAUSES);
+    stale.set(PAUSES, &stop);
+    wait("the sync", || fleet.version("target") == due);
+    fleet.treekeeper.file("end", "");
+}
+
+#[test]
 fn a_daemon_reads_the_stops_again_when_a_cluster_returns() {
     let mut missed = Missed::new("", "dev-2", "prod-1");
     let script = Script {

@@ -13,5 +13,6 @@ pub mod random;
 pub mod repository;
 pub mod runner;
 pub mod server;
+pub mod text;
 pub mod waiting;
 pub mod wire;

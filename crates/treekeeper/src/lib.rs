@@ -1,29 +1,12 @@
-//! treekeeper's shell: adapters to git and ZooKeeper, the engine that drives an operation, the use cases, and
-//! the command line.
+//! treekeeper's command line, on top of the other crates of the shell.
 //!
-//! Decisions are made in `treekeeper-core`; here is input and output. This library exists for the program and
-//! its tests; its interface may change with every release.
+//! This library exists for the program and its tests; its interface may change with every release.
 
+use treekeeper_app::plaintext;
+pub use treekeeper_app::{app, engine, git, http, progress, zk};
 #[cfg(feature = "agent")]
-pub mod agent;
-pub mod app;
+pub use treekeeper_daemon::agent;
+#[cfg(feature = "serve")]
+pub use treekeeper_daemon::{controller, daemon, server};
+
 pub mod cli;
-#[cfg(feature = "serve")]
-pub mod controller;
-#[cfg(feature = "serve")]
-pub mod daemon;
-pub mod engine;
-pub mod git;
-pub mod http;
-#[cfg(feature = "serve")]
-pub mod notifier;
-mod plaintext;
-mod process;
-mod program;
-pub mod progress;
-pub mod runtime;
-#[cfg(feature = "serve")]
-pub mod server;
-#[cfg(any(feature = "agent", feature = "serve"))]
-pub mod service_manager;
-pub mod zk;

@@ -42,7 +42,6 @@ pub mod progress;
 pub mod published;
 pub mod reading;
 pub mod recovery;
-pub mod remedies;
 pub mod reply;
 pub mod sarif;
 pub mod shapes;
@@ -56,7 +55,7 @@ pub mod znode;
 use jiff::Timestamp;
 
 pub use line::{Line, Word};
-pub use remedies::Command;
+pub use treekeeper_sync::remedies::{self, Command};
 
 /// Returns `1 file`, `2 files`.
 pub fn counted(count: usize, noun: &str) -> String {

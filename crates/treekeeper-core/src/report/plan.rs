@@ -12,7 +12,6 @@ use crate::model::printable_json;
 use crate::operation::Receipt;
 use crate::plan::display::write_plan;
 use crate::plan::json::{PlanAnnotations, write_plan_with};
-use crate::plan::saved::SavedFault;
 use crate::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
 
 /// The options for rendering the plan of a receipt.
@@ -122,12 +121,4 @@ pub fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) 
         None => out.write_str("null")?,
     }
     out.write_str("}\n")
-}
-
-/// Returns why the file is not a plan that can be applied.
-pub fn saved_fault(fault: &SavedFault) -> String {
-    match fault {
-        SavedFault::NotAPlan(why) => format!("it is not a plan written by `treekeeper plan --out` ({why})"),
-        SavedFault::Schema { .. } | SavedFault::Digest => fault.to_string(),
-    }
 }

@@ -58,11 +58,9 @@ fn every_entry_is_whole_and_named_once() {
 #[test]
 fn the_codes_of_the_sources_are_those_of_the_catalogue() {
     let mut named = BTreeSet::new();
-    for sources in ["/src", "/../treekeeper/src"] {
-        collect(
-            &Path::new(env!("CARGO_MANIFEST_DIR")).join(&sources[1..]),
-            &mut named,
-        );
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for part in ["-model", "-sources", "-sync", "-core", "-app", "-daemon", ""] {
+        collect(&crates.join(format!("treekeeper{part}/src")), &mut named);
     }
     let constant = |entry: &Entry| entry.name.to_uppercase().replace('-', "_");
     let explained: BTreeSet<String> = entries().iter().map(constant).collect();

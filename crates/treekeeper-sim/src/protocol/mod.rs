@@ -1,6 +1,6 @@
 //! A model of treekeeper's lock, fencing and commit protocol, explored completely by stateright.
 //!
-//! It models what docs/internals/protocol.md says and `treekeeper-core/operation` does, and shares no code
+//! It models what docs/internals/protocol.md says and `treekeeper-sync/operation` does, and shares no code
 //! with it, so that a bug of the code is not a bug of the model. `tests/slow/protocol.rs` runs it;
 //! each part says what it leaves out.
 

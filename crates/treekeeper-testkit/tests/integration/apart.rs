@@ -7,11 +7,25 @@ use std::path::Path;
 
 const FOR_TESTS: &[&str] = &["treekeeper-testkit", "treekeeper-torture", "treekeeper-sim"];
 /// treekeeper's code, and its client of ZooKeeper.
-const OF_TREEKEEPER: &[&str] = &["treekeeper", "treekeeper-core", "treekeeper-zookeeper"];
+const OF_TREEKEEPER: &[&str] = &[
+    "treekeeper",
+    "treekeeper-app",
+    "treekeeper-core",
+    "treekeeper-daemon",
+    "treekeeper-model",
+    "treekeeper-sources",
+    "treekeeper-sync",
+    "treekeeper-zookeeper",
+];
 
 const APART: &[(&str, &[&str])] = &[
     ("memkeeper", FOR_TESTS),
+    ("treekeeper-model", FOR_TESTS),
+    ("treekeeper-sources", FOR_TESTS),
+    ("treekeeper-sync", FOR_TESTS),
     ("treekeeper-core", FOR_TESTS),
+    ("treekeeper-app", FOR_TESTS),
+    ("treekeeper-daemon", FOR_TESTS),
     ("treekeeper", FOR_TESTS),
     ("treekeeper-testkit", OF_TREEKEEPER),
     ("treekeeper-torture", OF_TREEKEEPER),

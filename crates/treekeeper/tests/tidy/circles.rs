@@ -8,18 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::scan::{Source, UsePath, paths_after, production_sources, report};
 
-const CRATES: [&str; 9] = [
-    "treekeeper-core",
-    "treekeeper",
-    "memkeeper",
-    "treekeeper-gssapi",
-    "treekeeper-wire",
-    "treekeeper-zookeeper",
-    "treekeeper-sim",
-    "treekeeper-torture",
-    "treekeeper-testkit",
-];
-
 /// A module by its names.
 type Module = Vec<String>;
 /// Which module names which.
@@ -29,7 +17,8 @@ type Graph = BTreeMap<Module, BTreeSet<Module>>;
 fn no_files_import_each_other_in_a_circle() {
     let sources = production_sources();
     let mut faults = Vec::new();
-    for krate in CRATES {
+    let crates: BTreeSet<&str> = sources.iter().map(Source::krate).collect();
+    for krate in crates {
         let of_crate: Vec<Source> = sources
             .iter()
             .filter(|source| source.krate() == krate)

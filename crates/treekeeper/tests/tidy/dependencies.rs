@@ -1,85 +1,8 @@
-//! Every dependency of a manifest has a reason and is used by the crate, and those reserved for a module are used only there.
+//! Every dependency of a manifest has a reason and is used by the crate.
 
 use std::collections::BTreeSet;
 
-use crate::scan::{
-    Source, all_sources, files_below, is_of_a_name, paths_after, production_sources, read, report, root,
-    show, words,
-};
-
-/// Crates that `cli` alone may name: arguments, terminals, and the server that is never for production.
-const OF_THE_COMMAND_LINE: &[&str] = &[
-    "clap",
-    "clap_complete",
-    "clap_mangen",
-    "indicatif",
-    "anstream",
-    "anstyle",
-    "terminal_size",
-    "memkeeper",
-];
-/// Macros that print.
-const PRINTING: &[&str] = &["println", "eprintln", "print", "eprint"];
-
-#[test]
-fn the_command_line_alone_prints_and_knows_terminals() {
-    let sources = production_sources();
-    let shell: Vec<Source> = sources
-        .into_iter()
-        .filter(|source| source.krate() == "treekeeper")
-        .collect();
-    report(&out_of_place(&shell));
-}
-
-fn out_of_place(sources: &[Source]) -> Vec<String> {
-    let mut faults = Vec::new();
-    for source in sources.iter().filter(|source| source.module()[0] != "cli") {
-        let text = source.production();
-        for name in OF_THE_COMMAND_LINE
-            .iter()
-            .filter(|name| !paths_after(&text, &format!("{name}::")).is_empty())
-        {
-            faults.push(format!(
-                "{}: names {name}, which is the command line's",
-                source.path
-            ));
-        }
-        for name in PRINTING.iter().filter(|name| calls(&text, name)) {
-            faults.push(format!(
-                "{}: prints by {name}!, which is the command line's",
-                source.path
-            ));
-        }
-    }
-    faults
-}
-
-/// Returns whether a text calls a macro.
-fn calls(text: &str, name: &str) -> bool {
-    text.match_indices(&format!("{name}!")).any(|(at, _)| {
-        let before = text[..at].chars().next_back();
-        !before.is_some_and(is_of_a_name)
-    })
-}
-
-#[test]
-fn a_name_that_is_out_of_place_is_seen() {
-    let found = |path: &str, text: &str| out_of_place(&[Source::made(path, text)]).join("\n");
-    let text = "use clap::Args;\nfn f() { eprintln!(\"x\"); }\n";
-    assert_eq!(
-        found("crates/treekeeper/src/engine/mod.rs", text),
-        "crates/treekeeper/src/engine/mod.rs: names clap, which is the command line's\n\
-         crates/treekeeper/src/engine/mod.rs: prints by eprintln!, which is the command line's"
-    );
-    assert_eq!(found("crates/treekeeper/src/cli/mod.rs", text), "");
-    assert_eq!(
-        found(
-            "crates/treekeeper/src/zk/mod.rs",
-            "let x = \"memkeeper\"; my_print!()"
-        ),
-        ""
-    );
-}
+use crate::scan::{Source, all_sources, files_below, read, report, root, show, words};
 
 #[test]
 fn every_dependency_is_used() {

@@ -1,4 +1,4 @@
-//! Imports point down only, and siblings never import each other.
+//! Within a crate, imports point down only, and siblings never import each other. Cargo keeps the order of the crates.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,23 @@ use crate::scan::{Source, heads, paths_after, production_sources, report};
 ///
 /// A new top-level module belongs in this table and in ARCHITECTURE.md.
 const LAYERS: &[(&str, &[(&str, u8)])] = &[
+    ("treekeeper-model", &[("code", 0), ("model", 0), ("lib", 9)]),
     (
-        "treekeeper-core",
+        "treekeeper-sources",
         &[
-            ("code", 0),
             ("document", 0),
-            ("model", 0),
             ("expression", 0),
             ("treefile", 0),
-            ("explain", 0),
-            ("access", 1),
             ("layer", 1),
+            ("capture", 2),
+            ("adoption", 2),
+            ("lib", 9),
+        ],
+    ),
+    (
+        "treekeeper-sync",
+        &[
+            ("access", 1),
             ("plan", 1),
             ("snapshot", 1),
             ("solr", 1),
@@ -27,11 +33,17 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("action", 2),
             ("intervention", 2),
             ("convergence", 2),
-            ("promotion", 2),
-            ("capture", 2),
-            ("adoption", 2),
             ("exchange", 3),
             ("reconciler", 3),
+            ("remedies", 3),
+            ("lib", 9),
+        ],
+    ),
+    (
+        "treekeeper-core",
+        &[
+            ("explain", 0),
+            ("promotion", 2),
             ("report", 3),
             ("notification", 4),
             ("controller", 4),
@@ -59,7 +71,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
         &[("database", 0), ("wire", 1), ("server", 2), ("lib", 9)],
     ),
     (
-        "treekeeper",
+        "treekeeper-app",
         &[
             ("process", 2),
             ("program", 3),
@@ -68,17 +80,21 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("runtime", 3),
             ("git", 3),
             ("http", 3),
-            ("service_manager", 3),
             ("zk", 3),
             ("engine", 4),
             ("app", 5),
+            ("lib", 10),
+        ],
+    ),
+    (
+        "treekeeper-daemon",
+        &[
+            ("service_manager", 3),
             ("controller", 6),
             ("agent", 6),
             ("notifier", 7),
             ("server", 7),
             ("daemon", 8),
-            ("cli", 9),
-            ("main", 10),
             ("lib", 10),
         ],
     ),
@@ -91,6 +107,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("random", 0),
             ("repository", 0),
             ("runner", 0),
+            ("text", 0),
             ("waiting", 0),
             ("wire", 0),
             ("launcher", 1),
@@ -165,15 +182,9 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
 
 /// Modules of one layer where one may import the other; all others on a layer must not.
 const SAME_LAYER: &[(&str, &str)] = &[
-    ("expression", "code"),
-    ("expression", "model"),
-    ("explain", "code"),
-    ("treefile", "code"),
-    ("treefile", "model"),
     ("treefile", "expression"),
     ("gate", "plan"),
     ("exchange", "reconciler"),
-    ("report", "reconciler"),
     ("intervention", "operation"),
     ("git", "progress"),
     ("plaintext", "progress"),
@@ -250,7 +261,7 @@ fn imported_modules(text: &str, module: &[String]) -> BTreeSet<String> {
 #[test]
 fn an_import_that_points_up_or_aside_is_seen() {
     let found = |path: &str, text: &str| faults(&[Source::made(path, text)]).join("\n");
-    let core = "crates/treekeeper-core/src";
+    let core = "crates/treekeeper-sync/src";
     let up = found(
         &format!("{core}/plan/diff.rs"),
         "use crate::{model::Path, operation};",
@@ -261,18 +272,18 @@ fn an_import_that_points_up_or_aside_is_seen() {
     );
     let up = found(
         &format!("{core}/plan/diff.rs"),
-        "let x = super::super::report::x();",
+        "let x = super::super::exchange::x();",
     );
-    assert!(up.ends_with("must not import `report`"), "{up}");
-    let aside = found("crates/treekeeper/src/git/mod.rs", "use crate::zk::Session;");
+    assert!(up.ends_with("must not import `exchange`"), "{up}");
+    let aside = found("crates/treekeeper-app/src/git/mod.rs", "use crate::zk::Session;");
     assert!(aside.ends_with("`git` must not import `zk`"), "{aside}");
     let nowhere = found(&format!("{core}/attic.rs"), "");
     assert!(nowhere.contains("is on no layer"), "{nowhere}");
     let known = [Source::made(&format!("{core}/plan/mod.rs"), "")];
     assert_eq!(
-        gone(&known, &[("treekeeper-core", &[("plan", 1), ("attic", 1)])]),
-        ["treekeeper-core has no `attic`: take it off LAYERS"]
+        gone(&known, &[("treekeeper-sync", &[("plan", 1), ("attic", 1)])]),
+        ["treekeeper-sync has no `attic`: take it off LAYERS"]
     );
-    let fine = "use crate::code::Code;\nuse super::batch;\n#[cfg(test)]\nuse crate::report::x;\n";
+    let fine = "use crate::code::Code;\nuse super::batch;\n#[cfg(test)]\nuse crate::exchange::x;\n";
     assert_eq!(found(&format!("{core}/plan/diff.rs"), fine), "");
 }

@@ -31,6 +31,12 @@ impl Source {
         self.path.split('/').nth(1).unwrap_or_default()
     }
 
+    /// Returns whether it belongs to one of the crates of the pure core.
+    pub fn is_in_core(&self) -> bool {
+        let part = self.krate().strip_prefix("treekeeper-");
+        matches!(part, Some("model" | "sources" | "sync" | "core"))
+    }
+
     /// Returns the module path: `crates/x/src/plan/diff.rs` is `[plan, diff]`, a `lib.rs` is `[lib]`.
     pub fn module(&self) -> Vec<String> {
         let below = self.path.splitn(4, '/').nth(3).unwrap_or_default();

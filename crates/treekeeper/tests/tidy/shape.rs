@@ -15,15 +15,12 @@ const IMPURE: &[&str] = &["fs", "env", "net", "thread", "process", "os"];
 const IMPURE_NAMES: &[&str] = &["tokio", "SystemTime", "Instant", "treekeeper_zookeeper"];
 
 /// Where codes are defined.
-const HOME_OF_CODES: &str = "crates/treekeeper-core/src/code.rs";
+const HOME_OF_CODES: &str = "crates/treekeeper-model/src/code.rs";
 
 #[test]
 fn the_core_is_pure() {
     let sources = production_sources();
-    let core: Vec<Source> = sources
-        .into_iter()
-        .filter(|source| source.krate() == "treekeeper-core")
-        .collect();
+    let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
     report(&impure(&core));
 }
 
@@ -185,7 +182,7 @@ fn the_server_names_no_type_with_unmasked_data() {
     let mut faults = Vec::new();
     for source in production_sources()
         .iter()
-        .filter(|source| source.path.starts_with("crates/treekeeper/src/server/"))
+        .filter(|source| source.path.starts_with("crates/treekeeper-daemon/src/server/"))
     {
         let text = source.production();
         let imports: String = text
@@ -224,7 +221,7 @@ fn front_ends_do_not_reach_past_the_service() {
     ];
     let mut faults = Vec::new();
     for source in production_sources() {
-        let is_server = source.path.starts_with("crates/treekeeper/src/server/");
+        let is_server = source.path.starts_with("crates/treekeeper-daemon/src/server/");
         if !is_server && !source.path.starts_with("crates/treekeeper/src/cli/") {
             continue;
         }

@@ -4,16 +4,13 @@ use crate::commands::names;
 use crate::scan::{Source, is_of_a_name, production_sources, report};
 
 /// The modules with text for users.
-const MODULES_OF_WORDS: &[&str] = &["report", "explain"];
+const MODULES_OF_WORDS: &[&str] = &["report", "remedies", "explain"];
 
 #[test]
 fn the_core_names_no_command_and_no_flag() {
     let sources = production_sources();
     let commands = names(&sources);
-    let core: Vec<Source> = sources
-        .into_iter()
-        .filter(|source| source.krate() == "treekeeper-core")
-        .collect();
+    let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
     report(&faults(&core, &commands));
 }
 

@@ -19,7 +19,7 @@ const NODE: &str = "127.0.0.1:8983_solr";
 macro_rules! recorded {
     ($name:literal) => {
         include_str!(concat!(
-            "../../../../treekeeper-core/src/solr/recorded/",
+            "../../../../treekeeper-sync/src/solr/recorded/",
             $name,
             ".json"
         ))

@@ -8,12 +8,14 @@ use treekeeper_testkit::waiting::wait;
 
 use super::serve::{Desk, RARELY, SECRET, get, request, state};
 
-const GITHUB: &str = include_str!("../../../src/server/hook/payloads/github.json");
-const GITLAB: &str = include_str!("../../../src/server/hook/payloads/gitlab.json");
-const GITEA: &str = include_str!("../../../src/server/hook/payloads/gitea.json");
-const FORGEJO: &str = include_str!("../../../src/server/hook/payloads/forgejo.json");
-const BITBUCKET: &str = include_str!("../../../src/server/hook/payloads/bitbucket-cloud.json");
-const BITBUCKET_SERVER: &str = include_str!("../../../src/server/hook/payloads/bitbucket-server.json");
+const GITHUB: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/github.json");
+const GITLAB: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/gitlab.json");
+const GITEA: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/gitea.json");
+const FORGEJO: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/forgejo.json");
+const BITBUCKET: &str =
+    include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/bitbucket-cloud.json");
+const BITBUCKET_SERVER: &str =
+    include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/bitbucket-server.json");
 
 pub fn mac(key: &[u8], text: &[u8]) -> Vec<u8> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("any key will do");

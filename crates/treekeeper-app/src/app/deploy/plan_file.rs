@@ -1,0 +1,118 @@
+//! Reads and writes saved plans. A plan file is written atomically, is readable only by its owner, and is read with a
+//! size limit.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use treekeeper_core::code::Code;
+use treekeeper_core::model::remedy::FileRemedy;
+use treekeeper_core::model::{OnDrift, printable, utc};
+use treekeeper_core::operation::{Receipt, Timestamp};
+use treekeeper_core::plan::saved::{self, SavedPlan, SavedPlanMetadata};
+use treekeeper_core::report;
+
+use super::syncer::Syncer;
+use crate::app::files::file_error::FileError;
+use crate::app::files::private_file::{random_key, replace};
+use crate::app::problem::Problem;
+
+/// A larger file is not the plan of a tree within the limits.
+const BYTES_MAX: u64 = 1 << 30;
+
+/// The options that influenced a plan and are not in its receipt.
+#[derive(Clone, Copy, Debug)]
+pub struct PlanSettings<'a> {
+    /// The directory of the tree files in the repository.
+    pub path: &'a str,
+    pub prune_roots: bool,
+    pub on_drift: OnDrift,
+}
+
+/// Writes the plan of `receipt`, which `syncer` made, to `file`, replacing it if it exists.
+///
+/// # Errors
+/// Fails if the receipt has no plan, or the directory cannot be written to.
+pub fn write(
+    file: &Path,
+    receipt: &Receipt,
+    syncer: &Syncer,
+    shape: PlanSettings<'_>,
+    now: Timestamp,
+) -> Result<(), Problem> {
+    let (Some(plan), Some(base), Some(revision)) = (&receipt.plan, &receipt.base, &receipt.revision) else {
+        return Err(Problem::error("there is no plan to save"));
+    };
+    let refused_by: Vec<String> = receipt.blockers.iter().map(ToString::to_string).collect();
+    let saving = SavedPlanMetadata {
+        treekeeper: env!("CARGO_PKG_VERSION"),
+        at: &utc(now),
+        by: &syncer.actor,
+        zookeeper: &syncer.connection.connect,
+        revision,
+        base,
+        path: shape.path,
+        overlay: syncer.policy.rules.overlay,
+        prune_roots: shape.prune_roots,
+        on_drift: shape.on_drift,
+        bump: syncer.policy.bump,
+        refused_by: &refused_by,
+        key: random_key(),
+        secret_names: &syncer.policy.secret_names,
+    };
+    let mut text = String::new();
+    // Writing to a String cannot fail.
+    let _ = saved::write(&mut text, plan, &saving);
+    replace(file, text.as_bytes()).map_err(|error| {
+        Problem::from(FileError::writing(file, error)).with_remedy(FileRemedy::SavePlanElsewhere)
+    })
+}
+
+/// Reads a saved plan.
+///
+/// # Errors
+/// Fails if the file cannot be read, is not a plan, was edited, or is from another release.
+pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
+    let unreadable = |error| {
+        Problem::from(FileError::doing("read the plan", file, error))
+            .with_code(Code::PLAN_FILE)
+            .with_remedy(FileRemedy::NamePlan)
+    };
+    let mut bytes = Vec::new();
+    let opened = File::open(file).map_err(unreadable)?;
+    let read = opened.take(BYTES_MAX + 1).read_to_end(&mut bytes);
+    if read.map_err(unreadable)? as u64 > BYTES_MAX {
+        return Err(unreadable(io::Error::other("it is too large to be a plan")));
+    }
+    let text = crate::app::files::text_file::clean_text(&bytes).map_err(unreadable)?;
+    SavedPlan::read(&text).map_err(|fault| {
+        let why = report::remedies::saved_fault(&fault);
+        Problem::error(format!("cannot apply {}: {why}", shown(file)))
+            .with_code(Code::PLAN_FILE)
+            .with_remedy(fault.remedy())
+    })
+}
+
+/// Refuses a plan for other servers than those of `syncer`.
+///
+/// # Errors
+/// Fails if the connection strings differ.
+pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> {
+    let (theirs, ours) = (&saved.zookeeper, &syncer.connection.connect);
+    if theirs == ours {
+        return Ok(());
+    }
+    let made_for = format!(
+        "the plan was created for {}, but this is {}",
+        printable(theirs),
+        printable(ours)
+    );
+    Err(Problem::error(made_for).with_code(Code::PLAN_FILE).with_hint(
+        "pass the plan's servers with `--zookeeper`, or create a new plan with `treekeeper \
+             plan --out FILE`",
+    ))
+}
+
+fn shown(file: &Path) -> String {
+    printable(&file.display().to_string()).into_owned()
+}

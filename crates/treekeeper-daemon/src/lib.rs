@@ -1,0 +1,24 @@
+//! The long-running parts of treekeeper's shell: the daemon with its HTTP server, and the agent.
+//!
+//! The interface may change with every release.
+
+// Only the command line prints.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+#[cfg(feature = "agent")]
+use treekeeper_app::process;
+use treekeeper_app::{app, engine, program, progress, zk};
+#[cfg(feature = "serve")]
+use treekeeper_app::{git, http, runtime};
+
+#[cfg(feature = "agent")]
+pub mod agent;
+#[cfg(feature = "serve")]
+pub mod controller;
+#[cfg(feature = "serve")]
+pub mod daemon;
+#[cfg(feature = "serve")]
+pub mod notifier;
+#[cfg(feature = "serve")]
+pub mod server;
+pub mod service_manager;

@@ -1,0 +1,256 @@
+//! The daemon's HTTP server: the dashboard, health checks, metrics, the API, and webhooks.
+//!
+//! The server uses only the controller's [`Handle`] and [`Reader`], and reports; it never accesses ZooKeeper or git. It
+//! changes a cluster only by forwarding an authorized caller's action. A verified webhook only triggers a fetch, and
+//! its payload chooses nothing else.
+
+mod actions;
+mod answer;
+mod api;
+mod assets;
+mod browser;
+mod connections;
+mod events;
+mod fleet;
+mod form;
+mod gate;
+mod hook;
+mod limits;
+mod login;
+mod metrics;
+mod oidc;
+mod openapi;
+mod operations;
+mod pages;
+mod prefix;
+mod routes;
+mod sessions;
+mod sign_on;
+mod stage_metrics;
+mod tls;
+mod write_timeout;
+
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use hyper::body::Incoming;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinError;
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::access::Tokens;
+use treekeeper_core::controller::signal::Receiver;
+use treekeeper_core::report::hint::{Invocation, Scope};
+
+use crate::controller::{Changes, Cluster, Fleet, Handle, Reader};
+
+use gate::Peer;
+use limits::Limiter;
+use metrics::ResponseCounters;
+use write_timeout::WriteTimeout;
+
+pub use hook::{Followed, HookRules, HookSecrets, Hooks};
+pub use oidc::Oidc;
+pub use operations::answers;
+pub use tls::{Tls, TlsFault};
+
+/// How long a client may take to send its request's head.
+const HEAD_MAX: Duration = Duration::from_secs(5);
+/// How long a client may leave a response unread.
+const UNREAD_MAX: Duration = Duration::from_secs(10);
+/// The largest head of a request: proxies with single sign-on add large cookies and tokens.
+const HEAD_BYTES_MAX: usize = 32 * 1024;
+
+/// The maximum number of requests per peer and second.
+const REQUESTS_MAX: u32 = 64;
+/// The maximum number of invalid tokens per peer and minute.
+const MISTAKES_MAX: u32 = 10;
+
+/// The HTTP server's current settings.
+#[derive(Clone)]
+pub struct ServerConfig {
+    /// The name of the cluster, or of the fleet.
+    pub title: String,
+    /// The accepted tokens and their holders.
+    pub tokens: Tokens,
+    /// Single sign-on, if it is configured.
+    pub oidc: Option<Arc<Oidc>>,
+    /// The host names that are accepted in addition to the listen address.
+    pub hosts: Vec<String>,
+    /// The path prefix behind a reverse proxy; empty for none.
+    pub base_path: String,
+    /// The configured public URL.
+    pub url: Option<String>,
+    /// The options with which the daemon was started.
+    pub invocation: Invocation,
+    /// Whether the metrics can be read without a token.
+    pub has_open_metrics: bool,
+    /// The certificate; without one, plain HTTP.
+    pub tls: Option<Tls>,
+    pub fleet: Arc<Fleet>,
+}
+
+/// The state that all requests share.
+pub struct Server {
+    hooks: Hooks,
+    address: SocketAddr,
+    server_config: watch::Receiver<ServerConfig>,
+    streams: Arc<Semaphore>,
+    /// The counters of responses.
+    answered: ResponseCounters,
+    requests: Limiter,
+    mistakes: Limiter,
+}
+
+/// The context of one request: the server, and the cluster that the request is about.
+struct RequestContext {
+    server: Arc<Server>,
+    fleet: Arc<Fleet>,
+    /// The chosen cluster, or the first one if `is_chosen` is false.
+    cluster: Arc<Cluster>,
+    handle: Handle,
+    /// Whether the request names a cluster, or there is only one.
+    is_chosen: bool,
+    /// The URL at which the caller reaches the daemon.
+    url: String,
+}
+
+impl Deref for RequestContext {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
+
+impl RequestContext {
+    fn reader(&self) -> Arc<Reader> {
+        Arc::clone(&self.cluster.reader)
+    }
+
+    /// Returns the options with which a page's reader reaches its cluster from a terminal. Without tokens, a daemon is
+    /// read-only and local.
+    fn invocation(&self) -> Invocation {
+        let (server_config, mut invocation) = (self.server_config.borrow(), Invocation::default());
+        if server_config.tokens.are_required() {
+            invocation.add(Scope::Server, "--server", Some(&self.url));
+        } else {
+            invocation.clone_from(&server_config.invocation);
+        }
+        let is_named = self.is_chosen && !self.fleet.sources.is_empty();
+        invocation.add(
+            Scope::Cluster,
+            "--cluster",
+            is_named.then_some(&self.cluster.name),
+        );
+        invocation
+    }
+
+    /// Returns the changes of the chosen cluster, or else of the fleet's view.
+    fn changes(&self) -> Receiver<Changes> {
+        if self.is_chosen {
+            self.handle.changes()
+        } else {
+            self.fleet.promoter.changes()
+        }
+    }
+
+    /// Returns the chosen cluster, or else all of them.
+    fn clusters(&self) -> &[Arc<Cluster>] {
+        if self.is_chosen {
+            std::slice::from_ref(&self.cluster)
+        } else {
+            &self.fleet.clusters
+        }
+    }
+}
+
+impl Server {
+    /// Returns the server of a daemon at its address.
+    pub fn new(hooks: Hooks, address: SocketAddr, server_config: watch::Receiver<ServerConfig>) -> Server {
+        Server {
+            hooks,
+            address,
+            server_config,
+            streams: Arc::new(Semaphore::new(events::STREAMS_MAX)),
+            answered: ResponseCounters::default(),
+            requests: Limiter::new(REQUESTS_MAX, Duration::from_secs(1)),
+            mistakes: Limiter::new(MISTAKES_MAX, Duration::from_secs(60)),
+        }
+    }
+
+    fn oidc(&self) -> Option<Arc<Oidc>> {
+        self.server_config.borrow().oidc.clone()
+    }
+}
+
+/// Serves until `cancel` is cancelled, and then closes all open connections.
+pub async fn serve(listener: TcpListener, site: Server, cancel: &CancellationToken) {
+    let site = Arc::new(site);
+    let (own, cancel) = (Arc::clone(&site), cancel.clone());
+    // Accept in a separate task: the caller's thread compares entire trees, which must not delay connections.
+    let accepting = tokio::spawn(async move { accept(listener, &own, &cancel).await });
+    if let Err(Ok(panic)) = accepting.await.map_err(JoinError::try_into_panic) {
+        std::panic::resume_unwind(panic);
+    }
+}
+
+async fn accept(listener: TcpListener, site: &Arc<Server>, cancel: &CancellationToken) {
+    let routes = routes::routes(site);
+    let connections = connections::Connections::default();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            () = cancel.cancelled() => return,
+        };
+        // Descriptors have run out, or the client has disconnected; the next accept may succeed.
+        let Ok((stream, peer)) = accepted else {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            continue;
+        };
+        // Events are small writes that must be sent at once.
+        let _ = stream.set_nodelay(true);
+        let (routes, cancel) = (routes.clone(), cancel.child_token());
+        let place = connections.admit(peer.ip(), cancel.clone());
+        let tls = site.server_config.borrow().tls.clone();
+        tokio::spawn(async move {
+            let talking = async {
+                match tls {
+                    None => handle_connection(stream, peer, routes).await,
+                    Some(tls) => {
+                        if let Some(stream) = tls.accept(stream).await {
+                            handle_connection(stream, peer, routes).await;
+                        }
+                    }
+                }
+            };
+            cancel.run_until_cancelled(talking).await;
+            drop(place);
+        });
+    }
+}
+
+/// Serves the requests of one connection, and ignores errors that the client causes.
+async fn handle_connection<S>(stream: S, peer: SocketAddr, routes: Router)
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let routes = TowerToHyperService::new(routes);
+    let answers = service_fn(move |mut request: hyper::Request<Incoming>| {
+        request.extensions_mut().insert(Peer(peer.ip()));
+        routes.call(request)
+    });
+    let mut http = hyper::server::conn::http1::Builder::new();
+    http.timer(TokioTimer::new())
+        .header_read_timeout(HEAD_MAX)
+        .max_buf_size(HEAD_BYTES_MAX);
+    let stream = TokioIo::new(WriteTimeout::new(stream, UNREAD_MAX));
+    let _ = http.serve_connection(stream, answers).await;
+}

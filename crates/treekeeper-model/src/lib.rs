@@ -1,0 +1,4 @@
+//! The lowest crate of treekeeper's pure core: the data types, and the codes of errors and warnings.
+
+pub mod code;
+pub mod model;

@@ -1,0 +1,126 @@
+//! Files of keys as Spring Boot reads them: documents, profiles, aliases, lists that replace others, and encodings.
+
+use insta::assert_snapshot;
+
+use super::*;
+
+#[test]
+fn only_documents_that_apply_are_edited() {
+    let yaml = "a: 1\nb: 1\ngone: 1\n---\nspring.config.activate.on-profile: prod\na: 2\ngone: 2\n\
+                ---\nspring.config.activate.on-profile: dev\na: 3\ngone: 3\n";
+    let properties = yaml.replace(": ", "=").replace("---", "#---");
+    let changes = [
+        ("/m/a", Some("5")),
+        ("/m/b", Some("6")),
+        ("/m/gone", None),
+        ("/m/new", Some("7")),
+    ];
+    assert_snapshot!(captured(&[("base/keys.yaml", yaml)], &changes), @"
+    == base/keys.yaml
+    a: 1
+    b: 6
+    ---
+    spring.config.activate.on-profile: prod
+    a: 5
+    new: 7
+    ---
+    spring.config.activate.on-profile: dev
+    a: 3
+    gone: 3
+    ");
+    assert_snapshot!(captured(&[("base/keys.properties", &properties)], &changes), @"
+    == base/keys.properties
+    a=1
+    b=6
+    #---
+    spring.config.activate.on-profile=prod
+    a=5
+    new=7
+    #---
+    spring.config.activate.on-profile=dev
+    a=3
+    gone=3
+    ");
+}
+
+#[test]
+fn a_key_gets_a_value_and_children_and_a_shared_value_changes_in_one_place() {
+    let yaml = "base: &b\n  x: 1\n  y: &y 1\nmerged:\n  <<: *b\nalias: *y\nlog: info # level\nmap:\n  k: 1\nown:\n  \"\": 1\n  k: 1\n";
+    let changes = [
+        ("/m/merged/x", Some("2")),
+        ("/m/alias", Some("3")),
+        ("/m/base/y", Some("4")),
+        ("/m/log/child", Some("5")),
+        ("/m/map", Some("6")),
+        ("/m/own", Some("7")),
+    ];
+    assert_snapshot!(captured(&[("base/keys.yaml", yaml)], &changes), @r#"
+    == base/keys.yaml
+    base: &b
+      x: 1
+      y: &y 1
+    merged:
+      <<: *b
+      x: 2
+    alias: 3
+    log: # level
+      "": info
+      child: 5
+    map:
+      k: 1
+      "": 6
+    own:
+      "": 7
+      k: 1
+    skipped /m/base/y: no edit of the keys in base/keys.yaml changes this znode alone
+    "#);
+}
+
+#[test]
+fn a_list_is_edited_in_the_layer_that_has_it() {
+    let files = [
+        ("base/keys.yaml", "a: [1, 2]\nb: [1, 2, 3]\n"),
+        ("prod/keys.yaml", "b:\n- 8\n- 9\n"),
+    ];
+    assert_snapshot!(captured(&files, &[("/m/a[2]", Some("3")), ("/m/b[1]", None)]), @"
+    == base/keys.yaml
+    a: [1, 2, 3]
+    b: [1, 2, 3]
+    == prod/keys.yaml
+    b:
+    - 8
+    ");
+}
+
+#[test]
+fn every_encoding_and_line_ending_stays() {
+    for (name, before, after, change) in [
+        (
+            "base/a.zk",
+            "# é\n/m\n  n = 1\n",
+            "# é\n/m\n  n = 1\n  o = 2\n",
+            ("/m", Some(r#"{"n":1,"o":2}"#)),
+        ),
+        (
+            "base/keys.yaml",
+            "# é\nn: 1\n",
+            "# é\nn: 1\no: 2\n",
+            ("/m/o", Some("2")),
+        ),
+        (
+            "base/keys.properties",
+            "# é\nn=1\n",
+            "# é\nn=2\n",
+            ("/m/n", Some("2")),
+        ),
+    ] {
+        for (bytes, wanted) in treekeeper_testkit::text::variants(before)
+            .into_iter()
+            .zip(treekeeper_testkit::text::variants(after))
+        {
+            let mut copy = copy(&[(name, before)]);
+            copy.files.insert(name.to_owned(), bytes.into());
+            assert_eq!(*run(&copy, &copy, &[change]).1.files[name], wanted, "{name}");
+        }
+    }
+}

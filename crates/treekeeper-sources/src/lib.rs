@@ -1,0 +1,11 @@
+//! The part of treekeeper's pure core that handles a repository's files: it builds the desired tree from them, and
+//! writes them from live znodes.
+
+use treekeeper_model::{code, model};
+
+pub mod adoption;
+pub mod capture;
+pub mod document;
+pub mod expression;
+pub mod layer;
+pub mod treefile;

@@ -11,6 +11,7 @@ pub use exits::{EXITS, ExitMeaning, exit};
 pub use read::entries;
 
 use crate::code::Code;
+use crate::plan::similarity;
 
 /// One entry of the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,14 +86,17 @@ pub fn similar_to(wanted: &str) -> Vec<Entry> {
         .iter()
         .map(|entry| entry.code.as_str().to_lowercase())
         .collect();
-    let words: Vec<&str> = codes
-        .iter()
-        .map(String::as_str)
-        .chain(all.iter().map(|entry| entry.name))
-        .collect();
-    let close = similar::get_close_matches(wanted.as_str(), &words, MOST, CUTOFF);
+    let names = all.iter().map(|entry| entry.name);
+    let words = codes.iter().map(String::as_str).chain(names);
+    let mut close: Vec<(f32, &str)> = words.map(|word| (similarity(&wanted, word), word)).collect();
+    close.retain(|(share, _)| *share >= CUTOFF);
+    close.sort_unstable_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(other.1)));
     if !close.is_empty() {
-        return close.into_iter().filter_map(find).collect();
+        return close
+            .into_iter()
+            .take(MOST)
+            .filter_map(|(_, word)| find(word))
+            .collect();
     }
     let named = |entry: &Entry| {
         let mut parts = wanted.split('-').filter(|part| part.len() > 3);

@@ -7,8 +7,9 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use similar::{Algorithm, DiffOp, capture_diff_slices, group_diff_ops};
+use similar::{DiffOp, group_diff_ops};
 
+use super::alignment::align;
 use super::secrets::Secrets;
 
 /// The number of lines before and after a changed line that are searched for the line that it replaces.
@@ -97,7 +98,7 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
         numbers(old, equality, &mut keys),
         numbers(new, equality, &mut keys),
     );
-    let operations = capture_diff_slices(Algorithm::Myers, &old_keys, &new_keys);
+    let operations = align(&old_keys, &new_keys);
     let mut found = LineDiff::default();
     if equality == Equality::WithoutBlanks {
         for operation in operations.iter().filter(|it| matches!(it, DiffOp::Equal { .. })) {
@@ -173,7 +174,7 @@ fn closest<'a>(text: &str, place: usize, others: &'a [(usize, String)]) -> Optio
 }
 
 /// Interns the lines as numbers, which compare faster; equal lines get the same number.
-fn numbers<'a>(
+pub(super) fn numbers<'a>(
     lines: &'a [(usize, String)],
     equality: Equality,
     known: &mut HashMap<Cow<'a, str>, usize>,

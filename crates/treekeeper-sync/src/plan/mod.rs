@@ -5,6 +5,7 @@
 
 pub mod acls;
 mod added;
+mod alignment;
 mod batch;
 mod between;
 mod budget;
@@ -43,6 +44,7 @@ use crate::model::{DataVersion, DesiredTree, LiveTree, SecretPaths, SharedBytes,
 
 pub use crate::model::TreeDigest;
 pub use added::added;
+pub use alignment::similarity;
 pub use batch::{Batch, BatchLimits, TooLarge, WireSizes, batches, independent};
 pub use between::between;
 pub use budget::{DeleteBudget, Loss, LossKind, OverBudget, ROOT_LOSSES_FREE};

@@ -1,9 +1,12 @@
 //! Texts as numbered lines with their secrets masked, alone or side by side.
 
-use similar::{Algorithm, DiffOp, capture_diff_slices};
+use std::collections::HashMap;
+
+use similar::DiffOp;
 
 use super::Secrets;
-use super::line_diff::MaskedText;
+use super::alignment::align;
+use super::line_diff::{Equality, MaskedText, numbers};
 use crate::model::{Text, Value, is_redacted};
 
 /// A line with its number, from 1. Its text may hold control characters.
@@ -41,9 +44,11 @@ pub(super) fn is_raw(key: &Text, value: &Value) -> bool {
 
 /// Returns two texts in rows, with equal lines beside each other.
 pub fn side_by_side(left: &[NumberedLine], right: &[NumberedLine]) -> Vec<Row> {
-    let texts = |lines: &[NumberedLine]| lines.iter().map(|(_, text)| text.clone()).collect::<Vec<_>>();
+    let mut known = HashMap::new();
+    let left_numbers = numbers(left, Equality::Exact, &mut known);
+    let right_numbers = numbers(right, Equality::Exact, &mut known);
     let mut rows = Vec::new();
-    for operation in capture_diff_slices(Algorithm::Myers, &texts(left), &texts(right)) {
+    for operation in align(&left_numbers, &right_numbers) {
         let (left, right) = (&left[operation.old_range()], &right[operation.new_range()]);
         rows.extend((0..left.len().max(right.len())).map(|at| Row {
             left: left.get(at).cloned(),

@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Range;
 
-use similar::{Algorithm, DiffOp, capture_diff_slices};
+use similar::DiffOp;
 
 use super::PAIR_MAX;
 use crate::model::Value;
+use crate::plan::alignment::align;
 use crate::plan::secrets::value_bytes;
 
 /// Lists that differ in more items than this are compared index by index, which needs no search.
@@ -42,7 +43,7 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
         numbered(&old[before.clone()], &mut numbers),
         numbered(&new[after.clone()], &mut numbers),
     );
-    let operations = capture_diff_slices(Algorithm::Myers, &old_numbers, &new_numbers);
+    let operations = align(&old_numbers, &new_numbers);
     let moved = moves(&operations, &old_numbers, &new_numbers);
     let arrived: Vec<usize> = {
         let mut places: Vec<usize> = moved.values().copied().collect();

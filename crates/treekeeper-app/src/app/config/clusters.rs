@@ -157,7 +157,7 @@ fn check(table: &Table, section: &str) -> Result<(), String> {
         }
         let mut alone = Table::new();
         environment::insert(&mut alone, &key, value.clone());
-        if let Err(error) = Value::Table(alone).try_into::<Config>() {
+        if let Err(error) = Config::from_table(&alone) {
             let is_unknown = error.message().starts_with("unknown field");
             return Err(if is_unknown {
                 fault::sentence(error.message(), &key)

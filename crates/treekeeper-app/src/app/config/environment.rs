@@ -102,7 +102,7 @@ fn value(key: &str, text: &str) -> Result<Value, String> {
 fn check(key: &str, value: Value) -> Result<(), String> {
     let mut table = Table::new();
     insert(&mut table, key, value);
-    match Value::Table(table).try_into::<Config>() {
+    match Config::from_table(&table) {
         Ok(_) => Ok(()),
         Err(error) => Err(fault::redacted_sentence(error.message(), key)),
     }

@@ -134,8 +134,7 @@ pub fn joined(layers: &[Layer]) -> Result<Config, Problem> {
         lay_over(&mut merged, layer.table.clone(), "");
     }
     // Each file's errors were already reported with its name; this can only fail for the same reasons.
-    toml::Value::Table(merged)
-        .try_into()
+    Config::from_table(&merged)
         .map_err(|_| Problem::configuration("the machine configuration files conflict"))
 }
 
@@ -311,7 +310,7 @@ mod tests {
         .unwrap();
         let upper = toml::from_str("[git]\nurl = 'b'\n[auth]\ndigest = { env = 'B' }").unwrap();
         lay_over(&mut lower, upper, "");
-        let config: Config = toml::Value::Table(lower).try_into().unwrap();
+        let config: Config = Config::from_table(&lower).unwrap();
         assert_eq!(config.git.url.as_deref(), Some("b"));
         assert_eq!(config.git.branch.as_deref(), Some("main"));
         assert_eq!(config.lock, LockStyle::Kazoo);

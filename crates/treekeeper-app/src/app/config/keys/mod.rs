@@ -110,6 +110,13 @@ pub struct Config {
 }
 
 impl Config {
+    /// Parses a table of keys. It goes through text, so that the large deserializer of this type is compiled only once.
+    pub(super) fn from_table(table: &toml::Table) -> Result<Config, toml::de::Error> {
+        toml::from_str(&table.to_string())
+    }
+}
+
+impl Config {
     /// Returns the files with tokens, secrets and certificates that it names.
     pub fn credential_files(&self) -> Vec<PathBuf> {
         let secrets = self.secret_places().filter_map(|place| match place {

@@ -1,7 +1,9 @@
 //! The single tokio runtime of a command, on which all ZooKeeper calls run.
 
+use std::pin::Pin;
 use std::sync::OnceLock;
 
+use futures_util::FutureExt;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
 
@@ -20,17 +22,9 @@ static RUNTIME: OnceLock<Runtime> = OnceLock::new();
 /// # Errors
 /// The system provides no threads or signals; the errors of `work`.
 pub fn block_on<T>(work: impl AsyncFnOnce(CancellationToken) -> Result<T, Problem>) -> Result<T, Problem> {
-    let runtime = match RUNTIME.get() {
-        Some(runtime) => runtime,
-        None => {
-            let runtime = new()?;
-            signals::listen(&runtime)
-                .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
-            RUNTIME.get_or_init(|| runtime)
-        }
-    };
+    let runtime = shared()?;
     let cancel = signals::begin_work();
-    let done = runtime.block_on(work(cancel));
+    let done = run(runtime, work(cancel));
     signals::end_work();
     done
 }
@@ -44,10 +38,28 @@ pub fn block_on_to_the_end<T>(
     work: impl AsyncFnOnce(CancellationToken) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     let runtime = new()?;
-    let done = runtime.block_on(work(CancellationToken::new()));
+    let done = run(&runtime, work(CancellationToken::new()));
     // A name server that does not answer blocks a thread whose result is no longer needed.
     runtime.shutdown_background();
     done
+}
+
+/// Runs a future as a trait object, so that tokio's scheduler is compiled once instead of once for each command.
+fn run<T>(runtime: &Runtime, work: impl Future<Output = T>) -> T {
+    let mut output = None;
+    let erased: Pin<Box<dyn Future<Output = ()>>> = Box::pin(work.map(|done| output = Some(done)));
+    runtime.block_on(erased);
+    output.unwrap_or_else(|| unreachable!("the future has completed"))
+}
+
+fn shared() -> Result<&'static Runtime, Problem> {
+    if let Some(runtime) = RUNTIME.get() {
+        return Ok(runtime);
+    }
+    let runtime = new()?;
+    signals::listen(&runtime)
+        .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;
+    Ok(RUNTIME.get_or_init(|| runtime))
 }
 
 fn new() -> Result<Runtime, Problem> {

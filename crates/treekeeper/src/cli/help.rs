@@ -17,10 +17,15 @@ const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url
 /// A usage error, or the requested help text.
 pub fn read() -> Result<Arguments, clap::Error> {
     let line: Vec<OsString> = std::env::args_os().collect();
-    match options(&line) {
-        Some(page) => Err(page),
-        None => Arguments::from_arg_matches(&program().try_get_matches_from(line)?),
+    if let Some(page) = options(&line) {
+        return Err(page);
     }
+
+    // Only help and usage errors need the customized texts, which take long to assemble.
+    let matches = Arguments::command()
+        .try_get_matches_from(&line)
+        .or_else(|_| program().try_get_matches_from(&line))?;
+    Arguments::from_arg_matches(&matches)
 }
 
 /// Returns the clap command with the customized help texts.
@@ -59,14 +64,7 @@ fn noted(command: Command) -> Command {
         Some(own) => format!("{own}\n\n{ELSEWHERE}"),
         None => ELSEWHERE.to_owned(),
     };
-    let below: Vec<String> = command
-        .get_subcommands()
-        .map(|below| below.get_name().to_owned())
-        .collect();
-    let command = command.after_help(note);
-    below
-        .into_iter()
-        .fold(command, |command, name| command.mut_subcommand(name, noted))
+    command.after_help(note).mut_subcommands(noted)
 }
 
 /// Returns the help for the global options, if the command line requests it.

@@ -2,7 +2,7 @@
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo install --path crates/treekeeper --locked --root /installed
+RUN cargo install --path crates/treekeeper --profile dist --locked --root /installed
 
 # `--build-context program=DIR` replaces this stage with DIR/bin/treekeeper, and nothing is compiled.
 FROM scratch AS program

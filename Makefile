@@ -1,5 +1,5 @@
 # Everything that people and CI run. Each target is a script or one command, so that it can be read and run alone.
-.PHONY: help bench build demo dist matrix package test test-all test-dist test-image torture
+.PHONY: help bench build check demo dist matrix package test test-all test-dist test-image test-rest torture
 
 # Prints the targets that are explained by two number signs.
 help:
@@ -7,7 +7,7 @@ help:
 
 ## make demo        show what treekeeper does, in twenty seconds after the build: needs Rust 1.95 and git
 demo:
-	cargo run --locked --profile demo -- demo
+	cargo run --locked -- demo
 
 ## make build       build for development: target/debug/treekeeper
 build:
@@ -21,13 +21,21 @@ package:
 dist:
 	scripts/dist $(TARGETS)
 
-## make test        run the gate: lints and every test once; it installs what that needs, or names it
+## make check       check an edit: Clippy, the structure of the code, and the unit tests
+check:
+	scripts/test --check
+
+## make test        run the lints, `cargo test`, and the main job on Apache ZooKeeper; installs Java, ZooKeeper and Chromium
 test:
 	scripts/test
 
-## make test-all    run the gate and the slow suites: memkeeper, torture, 10,000 seeds, the protocol model
+## make test-rest   run the rest of CI: every server test on Apache ZooKeeper, other programs, packages, 1,000 seeds
+test-rest:
+	scripts/test --rest
+
+## make test-all    run both, then torture, real applications and 10,000 seeds; or some phases: make test-all PHASES=torture
 test-all:
-	scripts/test --all
+	scripts/test $(or $(PHASES),--all)
 
 ## make test-dist   check the files of make dist, and run the demo from them, also on glibc 2.17
 test-dist:

@@ -23,6 +23,7 @@ jobs:
       options: --init --shm-size 1g
     env:
       TARGET: ${{ inputs.target || 'test' }}
+      CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@v4
         with:
@@ -33,6 +34,8 @@ jobs:
           init-shell: none
       - run: scripts/ci-prepare
       - run: make "$TARGET"
+      - run: make test-rest
+        if: env.TARGET == 'test'
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -15,10 +15,10 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Returns the kind that the environment chooses; Apache ZooKeeper by default.
+    /// Returns the kind that the environment chooses; memkeeper by default.
     pub fn chosen() -> Kind {
         match std::env::var_os(VARIABLE) {
-            None => Kind::ZooKeeper,
+            None => Kind::Memkeeper,
             Some(word) => Kind::parse(&word.to_string_lossy()),
         }
     }

@@ -261,7 +261,7 @@ impl Process {
         let mut child = self.lock();
         let is_running = matches!(child.try_wait(), Ok(None));
         if is_running {
-            let _ = Command::new("kill")
+            let _ = kill()
                 .args([format!("-{signal}"), child.id().to_string()])
                 .stderr(Stdio::null())
                 .status();
@@ -303,6 +303,13 @@ impl Output {
         };
         self.stderr.lines().filter(is_log).map(str::to_owned).collect()
     }
+}
+
+/// Returns the shell's `kill`, to which the caller adds arguments. Minimal systems have no program of that name.
+pub fn kill() -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"kill "$@""#, "kill"]);
+    shell
 }
 
 /// Returns what was written to a file that is shared with the process.

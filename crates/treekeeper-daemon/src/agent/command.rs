@@ -188,7 +188,9 @@ mod tests {
         let (result, output) = ran("sleep 600 & echo $!", LONG, &CancellationToken::new());
         assert_eq!(result, Ok(()));
         assert!(lives(&output), "it is a daemon that was deployed");
-        let ended = Command::new("kill").arg(output.trim()).status();
+        let ended = Command::new("sh")
+            .args(["-c", &format!("kill {}", output.trim())])
+            .status();
         assert!(ended.unwrap().success());
     }
 

@@ -41,6 +41,8 @@ pub struct Snapshot {
     /// Whether this replica deploys and notifies; also while no replica has been elected.
     #[default(true)]
     pub is_leader: bool,
+    /// When the next scheduled task is due; `None` while a task runs.
+    pub(super) idle_until: Option<Instant>,
     #[default(Instant::now())]
     pub(super) beat: Instant,
 }
@@ -57,6 +59,12 @@ pub struct Counters {
 }
 
 impl Snapshot {
+    /// Returns the time until the next scheduled task; zero while a task runs.
+    pub fn idle_time(&self) -> Duration {
+        let left = |until: Instant| until.saturating_duration_since(Instant::now());
+        self.idle_until.map(left).unwrap_or_default()
+    }
+
     /// Returns the time of the daemon's last heartbeat.
     pub fn beat(&self) -> Instant {
         self.beat

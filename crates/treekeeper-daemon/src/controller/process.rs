@@ -97,7 +97,9 @@ impl Process for ThisProcess {
             }
             Progress::Audited => self.journal.changed(&[Topic::Activity]),
             Progress::Concluded(entry) => self.journal.note_action(entry),
-            Progress::Waiting(..) | Progress::Began(_) | Progress::Ended(..) | Progress::Reading => {}
+            Progress::Waiting(time, _) => self.set_idle_until(Instant::now().checked_add(time)),
+            Progress::Began(_) => self.set_idle_until(None),
+            Progress::Ended(..) | Progress::Reading => {}
         }
     }
 
@@ -123,6 +125,14 @@ impl Process for ThisProcess {
 }
 
 impl ThisProcess {
+    /// Records when the next task is due, without waking those who follow the status.
+    fn set_idle_until(&self, until: Option<Instant>) {
+        self.published.send_if_modified(|snapshot| {
+            snapshot.idle_until = until;
+            false
+        });
+    }
+
     fn count(&self, ending: Ending) {
         self.published.send_modify(|snapshot| {
             let counters = &mut snapshot.counters;

@@ -192,6 +192,12 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Whether ALL STOP is set",
         i64::from(report.is_stopped),
     );
+    gauge(
+        registry,
+        "idle_seconds",
+        "Time until the next scheduled task; 0 while a task runs",
+        snapshot.idle_time().as_secs(),
+    );
     let is_paused = report.state == Condition::Paused || !report.pauses.is_empty();
     gauge(
         registry,
@@ -401,6 +407,7 @@ mod tests {
         treekeeper_hosts{state="missing"} 0
         treekeeper_hosts{state="unknown"} 0
         treekeeper_http_requests_total{route="/metrics",code="200"} 1
+        treekeeper_idle_seconds 0
         treekeeper_leader 1
         treekeeper_notifications_total{sink="team",outcome="delivered"} 1
         treekeeper_paused 0

@@ -1,4 +1,4 @@
-//! The tests of the simulator that need an optimised build: `make test-all` runs them.
+//! The tests of the simulator that take minutes: `make test-all` runs them.
 
 mod bugs;
 mod protocol;

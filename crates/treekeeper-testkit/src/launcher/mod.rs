@@ -54,11 +54,7 @@ impl ZooKeeper {
     ///
     /// `{secure_port}` in a line is replaced by a second free port, which `secure_address` returns.
     pub fn start_with(lines: &[String], properties: &[String]) -> ZooKeeper {
-        assert_eq!(
-            Kind::chosen(),
-            Kind::ZooKeeper,
-            "a run on memkeeper starts no Apache ZooKeeper: ask `left_to_zookeeper` first"
-        );
+        Kind::ZooKeeper.announce();
         started("ZooKeeper", || {
             let mut zookeeper = ZooKeeper::prepare(&free_ports(2), lines, properties, None);
             zookeeper.start_again();

@@ -1,7 +1,6 @@
 //! The integration tests of the test kit.
 
 mod apart;
-mod launcher;
 mod plain_client;
 mod proxy;
 mod repository;

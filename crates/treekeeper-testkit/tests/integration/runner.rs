@@ -1,7 +1,6 @@
 //! Programs that are run in a fixed environment, killed and paused.
 
 use std::path::Path;
-use std::process::Command;
 
 use treekeeper_testkit::runner::Runner;
 
@@ -38,7 +37,7 @@ fn a_run_leaves_its_exit_code_and_both_streams() {
 #[test]
 fn a_run_has_ended_though_a_child_of_it_has_not() {
     let child = shell().stdout(&["sleep 600 & echo $!"]);
-    let killed = Command::new("kill").arg(child.trim()).status();
+    let killed = treekeeper_testkit::runner::kill().arg(child.trim()).status();
     assert!(
         killed.expect("kill is there").success(),
         "the child is still there"

@@ -13,7 +13,7 @@ mod agents;
 mod daemon;
 mod dashboard;
 #[allow(dead_code, reason = "the browser tests use the rest")]
-#[path = "../../tests/integration/browser/driver.rs"]
+#[path = "../../tests/external/browser/driver.rs"]
 mod driver;
 mod fleet;
 mod following;

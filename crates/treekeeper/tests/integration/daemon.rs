@@ -25,6 +25,7 @@ use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};
 
+use crate::support::commands::desk::IDLE_TIME_MIN;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::wait;
 use crate::support::scene::Scene;
@@ -101,6 +102,12 @@ impl Replica {
         waiting::wait(state, || self.report().state.into_str() == state);
     }
 
+    fn wait_until_idle(&self) {
+        waiting::wait("the daemon to be idle", || {
+            self.handle.snapshot().idle_time() >= IDLE_TIME_MIN
+        });
+    }
+
     /// Gives an order, and returns its id, or why it is refused.
     fn order(&self, action: Action) -> Result<String, String> {
         let taken = wait(self.handle.submit(by_jim(action)));
@@ -169,6 +176,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     replica.order(Action::Abort).unwrap();
     waiting::wait("the sync to end", || scene.candidates().len() == 1);
     other.release();
+    replica.wait_until_idle();
     assert_eq!(
         replica.order(RESUME).unwrap_err(),
         format!("the hosts are not stopped or paused: their version is {first}")
@@ -182,6 +190,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     Resume: Resumed: hosts should run COMMIT.
     Abort: Aborting the running operation.
     Interrupted; nothing was written.
+    The tree is in sync.
     Resume: the hosts are not stopped or paused: their version is COMMIT.
     Sync: queued for the leader.
     Sync: begins.
@@ -339,21 +348,19 @@ fn a_service_that_registers_is_read_alone() {
     let proxy = Proxy::start(&scene.connect);
     let replica = Replica::start_at(&scene, &proxy.connect(&scene.connect), "one", RARELY);
     replica.wait_for("in-sync");
-    let listings_after = |service: usize| {
+    replica.wait_until_idle();
+
+    let listings = proxy.frames(GET_CHILDREN);
+    assert!(listings > 0, "the election and the lock's queue are listed");
+    for service in 0..3 {
         let reads = proxy.frames(MULTI_READ);
         scene
             .session
             .create_ephemeral(&format!("/a/service-{service}"), b"");
         waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
-        proxy.frames(GET_CHILDREN)
-    };
-    // The daemon may still be busy with its start. A reading of the cluster lists the lock's queue within a few multi-reads.
-    let mut listings = Vec::new();
-    let is_quiet = (0..30).map(listings_after).any(|count| {
-        listings.push(count);
-        listings.ends_with(&[count; 7])
-    });
-    assert!(is_quiet && listings.last() > Some(&0), "{listings:?}");
+        replica.wait_until_idle();
+    }
+    assert_eq!(proxy.frames(GET_CHILDREN), listings);
     assert_eq!(replica.report().state.into_str(), "in-sync");
 }
 

@@ -385,22 +385,3 @@ fn a_partial_clone_that_lacks_files_is_named_as_the_cause() {
     let said = read(options_for(&repository, partial, &[("GIT_NO_LAZY_FETCH", "1")]));
     assert!(said.contains("is a partial clone"), "{said}");
 }
-
-#[test]
-fn what_git_starts_may_reserve_more_memory_than_it_may_use() {
-    let repository = Repository::new();
-    repository.commit(&[("a.zk", "/a")]);
-    let text = "test \"$1\" = -G && exit 1\n\
-        python3 -c 'import mmap; mmap.mmap(-1, 4 << 30, flags=mmap.MAP_PRIVATE, prot=0)' || exit 255\n\
-        for command; do :; done\nexec sh -c \"$command\"";
-    let ssh = repository.script("reserving", text);
-    let url = format!("ssh://example.invalid{}", repository.url());
-    assert_eq!(
-        read(options_for(
-            &repository,
-            &url,
-            &[("GIT_SSH_COMMAND", ssh.to_str().unwrap())]
-        )),
-        "a.zk=/a"
-    );
-}

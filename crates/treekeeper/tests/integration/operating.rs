@@ -53,23 +53,24 @@ fn every_command_of_the_page_on_ci_does_what_the_page_says() {
 }
 
 /// The commands of README.md that build or install, and what runs the same.
-const ELSEWHERE: [(&str, &str); 5] = [
+const ELSEWHERE: [(&str, &str); 6] = [
     (
         "make demo",
         "crates/treekeeper/tests/integration/command_line/demo.rs",
     ),
+    ("cargo test", "scripts/test"),
     ("make test", "scripts/test"),
-    (
-        "make package",
-        "crates/treekeeper/tests/integration/command_line/package.rs",
-    ),
-    (
-        "sudo apt install ./target/debian/treekeeper_*.deb",
-        "crates/treekeeper/tests/integration/command_line/package.rs",
-    ),
     (
         "cargo install --path crates/treekeeper --locked",
         "scripts/package",
+    ),
+    (
+        "make package",
+        "crates/treekeeper/tests/external/command_line/package.rs",
+    ),
+    (
+        "sudo apt install ./target/debian/treekeeper_*.deb",
+        "crates/treekeeper/tests/external/command_line/package.rs",
     ),
 ];
 

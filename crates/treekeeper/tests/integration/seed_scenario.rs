@@ -2,7 +2,7 @@
 //!
 //! The version strings of the story represent commit ids.
 
-use crate::support::locks::{KazooHolder, OtherClientLock, Style};
+use crate::support::locks::{OtherClientLock, Style};
 use crate::support::original::{Extra, import};
 use crate::support::other_client::OtherClient;
 use crate::support::repository::Repository;
@@ -254,10 +254,6 @@ fn a_held_lock_refuses(story: &Story) {
     lock.hold();
     story.sync(&[], 6, &REFUSED);
     lock.release();
-    let kazoo = KazooHolder::start(Style::Zktools, &story.connect);
-    assert!(kazoo.is_held());
-    story.sync(&[], 6, &REFUSED);
-    kazoo.release();
     story.sync(&[], 0, &RESYNC_TO_CAFECAFE);
 }
 

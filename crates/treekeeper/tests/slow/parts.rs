@@ -32,7 +32,9 @@ impl Part {
 
     /// Ends the server with SIGTERM, and waits for that.
     pub fn terminate(mut self) {
-        let sent = Command::new("kill").arg(self.0.id().to_string()).status();
+        let sent = treekeeper_testkit::runner::kill()
+            .arg(self.0.id().to_string())
+            .status();
         assert!(sent.is_ok_and(|status| status.success()));
         wait("the server to end", || {
             self.0.try_wait().expect("a child").is_some()

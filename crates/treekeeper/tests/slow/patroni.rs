@@ -50,10 +50,17 @@ impl Patroni {
         fs::write(patroni.file(), configuration.to_string()).unwrap();
         let mut command = Command::new(program("patroni"));
         if printed(Command::new("id").arg("-u")).as_deref() == Some("0") {
-            // PostgreSQL refuses to run as root. In a user namespace it is nobody, and can still read the checkout.
-            command = Command::new("unshare");
+            // PostgreSQL refuses to run as root. It runs as nobody, and keeps the capability to read the checkout. A user
+            // namespace would do the same, but the default seccomp profile of containers forbids it.
+            command = Command::new("setpriv");
             command
-                .args(["--user", "--map-user=65534"])
+                .args([
+                    "--reuid=65534",
+                    "--regid=65534",
+                    "--clear-groups",
+                    "--securebits=+no_setuid_fixup",
+                ])
+                .args(["--inh-caps=+dac_override", "--ambient-caps=+dac_override"])
                 .arg(program("patroni"));
         }
         let log = patroni.directory.path().join("log");

@@ -1,11 +1,13 @@
 //! Several clusters with one repository and one configuration, and a health check that a commit can break.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use serde_json::Value;
 use treekeeper_testkit::repository::Repository;
 use treekeeper_testkit::waiting::wait;
 
+use super::commands::desk::{self, RARELY};
 use super::foreground::Foreground;
 use super::other_client::OtherClient;
 use super::server::Server;
@@ -20,6 +22,10 @@ pub struct Fleet {
     pub treekeeper: Treekeeper,
     /// The connection string and a session of each cluster.
     pub clusters: BTreeMap<String, (String, OtherClient)>,
+    /// The address of the daemon that gets a webhook for each commit.
+    pub listener: OnceLock<String>,
+    /// The first token that was made.
+    pub first_token: OnceLock<String>,
 }
 
 impl Fleet {
@@ -37,6 +43,8 @@ impl Fleet {
             repository: Repository::new(),
             treekeeper: Treekeeper::offline(),
             clusters: clusters.into_iter().map(cluster).collect(),
+            listener: OnceLock::new(),
+            first_token: OnceLock::new(),
         }
     }
 
@@ -70,8 +78,32 @@ impl Fleet {
 
     /// Commits a tree with this many workers.
     pub fn push(&self, workers: usize) -> String {
-        self.repository
-            .commit(&[("app.zk", &format!("/app\n  workers = {workers}\n"))])
+        self.commit(&[("app.zk", &format!("/app\n  workers = {workers}\n"))])
+    }
+
+    /// Commits exactly these files, and sends the webhook if a daemon waits for one.
+    pub fn commit(&self, files: &[(&str, &str)]) -> String {
+        let commit = self.repository.commit(files);
+        if let Some(address) = self.listener.get() {
+            let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
+            assert_eq!(desk::request(address, &head, "{}").0, 202);
+        }
+        commit
+    }
+
+    /// Starts a daemon that fetches only for [`Fleet::commit`], so that it becomes idle in between.
+    pub fn serve_on_webhooks(&self, arguments: &[&str]) -> (Foreground, String) {
+        let (daemon, address) = self.serve(&[&["--poll", RARELY], arguments].concat());
+        self.listener
+            .set(address.clone())
+            .expect("only one daemon gets webhooks");
+        (daemon, address)
+    }
+
+    /// Waits until the daemon of [`Fleet::serve_on_webhooks`] is idle; see [`desk::wait_until_idle`].
+    pub fn wait_until_idle(&self) {
+        let address = self.listener.get().expect("a daemon gets webhooks");
+        desk::wait_until_idle(address, self.first_token.get().map(String::as_str));
     }
 
     /// Starts a daemon, and returns it with its address.
@@ -121,11 +153,8 @@ impl Fleet {
         let made = self.run(&format!("token new {options}")).expect(0);
         let known = std::fs::read_to_string(self.treekeeper.home().join("tokens")).unwrap_or_default();
         self.treekeeper.file("tokens", known + &made.stdout);
-        made.stderr
-            .trim_end()
-            .rsplit(' ')
-            .next()
-            .expect("a token")
-            .to_owned()
+        let token = made.stderr.trim_end().rsplit(' ').next().expect("a token");
+        self.first_token.get_or_init(|| token.to_owned());
+        token.to_owned()
     }
 }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::support::treekeeper::Treekeeper;
 
-/// How long a line, or the end, may take.
-const TIME_MAX: Duration = Duration::from_secs(60);
+/// How long a line, or the end, may take. The demo plays its whole story before one, beside other tests.
+const TIME_MAX: Duration = Duration::from_secs(180);
 
 /// A running command; it is killed when it is dropped.
 pub struct Foreground {
@@ -68,7 +68,7 @@ impl Foreground {
     /// Sends a signal.
     pub fn signal(&self, name: &str) {
         let id = self.child.id().to_string();
-        let sent = Command::new("kill").args([name, &id]).status();
+        let sent = treekeeper_testkit::runner::kill().args([name, &id]).status();
         assert!(sent.expect("kill is there").success());
     }
 

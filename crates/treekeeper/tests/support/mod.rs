@@ -8,6 +8,8 @@
 #![allow(dead_code, unused_imports, clippy::unwrap_used)]
 
 pub mod cases;
+pub mod commands;
+pub mod documents;
 pub mod fleet;
 pub mod foreground;
 pub mod in_process;
@@ -19,6 +21,7 @@ pub mod mirror;
 pub mod original;
 pub mod other_client;
 pub mod pages;
+pub mod releases;
 pub mod scene;
 pub mod server;
 pub mod treekeeper;

@@ -234,7 +234,7 @@ impl Drop for Desk {
         for file in ["serve.pid", "agents.pid"] {
             let ids = fs::read_to_string(self.home.join(file)).unwrap_or_default();
             for id in ids.lines() {
-                let _ = Command::new("kill").arg(id).status();
+                let _ = treekeeper_testkit::runner::kill().arg(id).status();
             }
         }
     }

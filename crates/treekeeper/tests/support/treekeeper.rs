@@ -1,11 +1,17 @@
 //! Runs the treekeeper of this build, with its ZooKeeper and its repository.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{Read, Write};
 use std::ops::Deref;
 use std::path::Path;
 
+use rustix::fs::{Mode, OFlags};
+use rustix::pty::{self, OpenptFlags};
 use treekeeper_testkit::runner::Runner;
 pub use treekeeper_testkit::runner::{Output, Running};
+
+/// Ctrl-D.
+const END_OF_INPUT: char = '\x04';
 
 /// The binary under test and the settings of its runs.
 pub struct Treekeeper(Runner);
@@ -46,20 +52,33 @@ impl Treekeeper {
 
     /// Runs a command on a terminal at which `typed` is entered; returns its exit code and the screen.
     pub fn run_on_terminal(&self, words: &str, typed: &str) -> (Option<i32>, String) {
-        let plain = self.command(&[]);
-        let line = [plain.get_program()].into_iter().chain(plain.get_args());
-        let line: String = line.map(|word| format!("'{}' ", word.display())).collect();
-        let output = std::process::Command::new("script")
-            .args(["--quiet", "--return", "--command", &(line + words), "/dev/null"])
-            .current_dir(self.home())
-            .env_clear()
-            .envs(plain.get_envs().filter_map(|(name, value)| Some((name, value?))))
-            .stdin(std::fs::File::open(self.file("typed", typed)).expect("a file"))
-            .output()
-            .expect("script of util-linux is installed");
+        let mut screen =
+            File::from(pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap());
+        pty::grantpt(&screen).unwrap();
+        pty::unlockpt(&screen).unwrap();
+        let name = pty::ptsname(&screen, Vec::new()).unwrap();
+        let terminal = rustix::fs::open(
+            name,
+            OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC,
+            Mode::empty(),
+        )
+        .unwrap();
+        write!(screen, "{typed}{END_OF_INPUT}").unwrap();
+
+        let mut child = self
+            .command(&words.split(' ').collect::<Vec<_>>())
+            .stdin(terminal.try_clone().unwrap())
+            .stdout(terminal.try_clone().unwrap())
+            .stderr(terminal)
+            .spawn()
+            .expect("treekeeper can be started");
+
+        // Reading ends with an error once the program has closed the terminal.
+        let mut shown = Vec::new();
+        let _ = screen.read_to_end(&mut shown);
         (
-            output.status.code(),
-            String::from_utf8_lossy(&output.stdout).into_owned(),
+            child.wait().unwrap().code(),
+            String::from_utf8_lossy(&shown).into_owned(),
         )
     }
 }

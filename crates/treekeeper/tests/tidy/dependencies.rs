@@ -49,12 +49,11 @@ fn every_dependency_says_what_it_is_for() {
 fn unused(manifest_path: &str, manifest: &str, sources: &[&Source]) -> Vec<String> {
     let is_used = |name: &str, is_for_tests: bool| {
         let name = name.replace('-', "_");
-        let places = sources
+        let mut places = sources
             .iter()
             .filter(|source| is_for_tests || source.path.contains("/src/"));
-        places
-            .into_iter()
-            .any(|source| words(&source.text).contains(name.as_str()))
+        // Searching a text is much cheaper than splitting it.
+        places.any(|source| source.text.contains(&name) && words(&source.text).contains(name.as_str()))
     };
     let dependencies = dependencies(manifest).into_iter();
     dependencies

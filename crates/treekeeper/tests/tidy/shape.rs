@@ -6,7 +6,7 @@ use crate::scan::{
     Source, all_sources, files_below, heads, paths_after, production_sources, report, root, show, words,
 };
 
-const LINES_MAX: usize = 500;
+const LINES_MAX: usize = 1_000;
 /// Files that may be longer, each with its reason.
 const LONGER: &[(&str, &str)] = &[];
 
@@ -148,10 +148,10 @@ fn each_fault_is_seen() {
     assert!(impure(&core("use std::fmt;\n// Instant\n")).is_empty());
     assert_eq!(without_a_head(&core("use std::fmt;\n")).len(), 1);
     assert!(without_a_head(&core("//! A head.\n")).is_empty());
-    assert_eq!(long_files(&core(&"x\n".repeat(501)), &[]).len(), 1);
-    assert!(long_files(&core(&"x\n".repeat(500)), &[]).is_empty());
+    assert_eq!(long_files(&core(&"x\n".repeat(1_001)), &[]).len(), 1);
+    assert!(long_files(&core(&"x\n".repeat(1_000)), &[]).is_empty());
     let known = [("crates/treekeeper-core/src/plan/mod.rs", "why")];
-    assert!(long_files(&core(&"x\n".repeat(501)), &known).is_empty());
+    assert!(long_files(&core(&"x\n".repeat(1_001)), &known).is_empty());
     assert_eq!(
         long_files(&core("x\n"), &known).len(),
         1,

@@ -2,6 +2,7 @@
 //!
 //! The same file serves `cargo deny check`, which also knows vulnerabilities and needs the network for them.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::Value;
@@ -34,6 +35,40 @@ fn packages() -> Vec<Value> {
     metadata["packages"].as_array().expect("a list").clone()
 }
 
+/// Returns each dependency with its features, as Cargo resolves them for these arguments of `cargo tree`.
+fn resolved(arguments: &str) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--locked",
+            "--offline",
+            "--prefix",
+            "none",
+            "--format",
+            "{p} {f}",
+        ])
+        .args(arguments.split(' '))
+        .current_dir(root())
+        .output()
+        .expect("cargo is there");
+    assert!(output.status.success(), "{output:?}");
+    let tree = String::from_utf8(output.stdout).expect("cargo prints UTF-8");
+    tree.lines().map(|line| line.replace(" (*)", "")).collect()
+}
+
+/// One other feature in one dependency would compile most of the workspace a second time.
+#[test]
+fn the_program_and_the_tests_share_their_dependencies() {
+    let of_program = resolved("--package treekeeper --edges normal,build");
+    let of_tests = resolved("--workspace --edges normal,build,dev");
+    assert!(of_program.len() > 100, "a check of nothing");
+    let differing = of_program.difference(&of_tests);
+    let faults: Vec<String> = differing
+        .map(|line| format!("the tests enable other features than {line}"))
+        .collect();
+    report(&faults);
+}
+
 #[test]
 fn every_crate_is_of_an_allowed_licence_and_source() {
     let rules: toml::Table = read(&root().join("deny.toml"))
@@ -59,36 +94,6 @@ fn every_crate_is_of_an_allowed_licence_and_source() {
         }
     }
     report(&faults);
-}
-
-#[test]
-fn the_bill_of_materials_names_what_is_compiled_in() {
-    let file = tempfile::NamedTempFile::new().expect("a temporary file");
-    let script = root().join("scripts/supply-chain");
-    let output = Command::new(script).arg("--sbom").arg(file.path()).output();
-    let output = output.expect("the script runs");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    let bill: Value = serde_json::from_str(&read(file.path())).expect("it is JSON");
-    let version = env!("CARGO_PKG_VERSION");
-    assert_eq!(
-        bill["metadata"]["component"]["purl"],
-        format!("pkg:cargo/treekeeper@{version}")
-    );
-    let components = bill["components"].as_array().expect("a list");
-    let names: Vec<&str> = components.iter().filter_map(|it| it["name"].as_str()).collect();
-    assert!(
-        names.contains(&"tokio") && names.contains(&"treekeeper-core"),
-        "{names:?}"
-    );
-    // Tests are not part of what is released.
-    assert!(
-        !names.contains(&"proptest") && !names.contains(&"treekeeper-testkit"),
-        "{names:?}"
-    );
 }
 
 /// Returns whether a licence expression can be met with the allowed licences.

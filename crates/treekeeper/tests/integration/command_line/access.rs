@@ -1,13 +1,11 @@
 //! Znodes whose ACL denies treekeeper access: the entire plan is refused, as one transaction and in batches.
 
 use insta::assert_snapshot;
-use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::proxy::Proxy;
-use crate::support::server::left_to_zookeeper;
 
 /// Small enough that a plan of a few znodes needs batches.
 const BATCHED: &str = "[limits]\ntransaction_operations = 8\n";
@@ -220,38 +218,6 @@ fn an_edit_that_is_denied() {
     assert_snapshot!(scene.refusal(&["import", file.to_str().unwrap()], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e, creating in /a/e; nothing was written
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
-    ");
-}
-
-#[test]
-fn a_quota_that_the_server_enforces() {
-    if left_to_zookeeper("a_quota_that_the_server_enforces") {
-        return;
-    }
-    let lines = ["enforceQuota=true".to_owned()];
-    let zookeeper = ZooKeeper::start_with(&lines, &[]);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", "/a\n  /b\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let other_client = &scene.session;
-    other_client.create("/zookeeper/quota/a", b"");
-    other_client.create("/zookeeper/quota/a/zookeeper_stats", b"count=2,bytes=0");
-    let limits = b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
-    other_client.create("/zookeeper/quota/a/zookeeper_limits", limits);
-    scene.commit("next", &[("a.zk", "/a\n  /b\n  /c\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
-    INFO VCS Version: <next>
-    INFO ZK Version: <first>
-    INFO Version mismatch detected, resyncing
-    INFO Importing a.zk
-    error[TK1109]: the server refused to write /a/c: a quota would be exceeded
-    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
-    ");
-    let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
-    assert_snapshot!(scene.words(&checked.stderr), @"
-    Plan for commit <next short>:
-    error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
-    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");
 }
 

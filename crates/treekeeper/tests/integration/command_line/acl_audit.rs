@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 
 #[test]

@@ -4,8 +4,8 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::secured::{Secured, digest, rule};
-use super::serve::get;
+use crate::support::commands::desk::get;
+use crate::support::commands::secured::{Secured, digest, rule};
 use crate::support::other_client;
 
 const TREE: &str = "/configs\n  /a\n    v = 1\n  /b\n    v = 1\n";

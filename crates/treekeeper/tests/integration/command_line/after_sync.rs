@@ -4,7 +4,7 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n")];

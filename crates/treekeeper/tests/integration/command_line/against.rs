@@ -6,7 +6,7 @@ use std::path::Path;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const CANARY: &str = "canary-7f3a";

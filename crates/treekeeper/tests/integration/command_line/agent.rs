@@ -4,8 +4,8 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use super::machine::{host, machine};
-use super::scene::Scene;
+use crate::support::commands::machine::{host, machine};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 
 #[test]

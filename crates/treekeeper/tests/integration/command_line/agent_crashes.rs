@@ -12,8 +12,8 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Client, ConnectError, End, Options, SessionKey};
 
-use super::machine::{configured, home, host, machine, text};
-use super::scene::Scene;
+use crate::support::commands::machine::{configured, home, host, machine, text};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::other_client;
 use crate::support::treekeeper::Treekeeper;

@@ -8,8 +8,8 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use super::json::check;
-use super::machine::{configured, host, text, words};
-use super::scene::Scene;
+use crate::support::commands::machine::{configured, host, text, words};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 
 const SHOP: &str = "/main\n  host = 'db-1'\n/shop\n  port = 80\n  /db\n    host => /main\n";

@@ -7,8 +7,8 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use super::machine::{configured, home, host, text, words};
-use super::scene::Scene;
+use crate::support::commands::machine::{configured, home, host, text, words};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 #[test]
 fn status_says_how_far_the_branch_is_ahead() {

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use serde_json::Value;
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 fn entries(scene: &Scene) -> Vec<Value> {
     let log = scene.treekeeper.stdout(&["audit", "--json"]);

@@ -5,7 +5,7 @@ use serde_json::Value;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n  /kept\n")];

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::text_of;
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 fn scene(script: &str, keys: &str) -> Scene {
     let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n/b\n")]);

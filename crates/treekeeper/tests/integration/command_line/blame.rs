@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const BASE: &str = "# The CRM\n/crm : jvm\n  threads = 1\n  password = 'canary-7f3a'\n  /providers\n";
 

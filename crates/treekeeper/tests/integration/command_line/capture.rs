@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::Repository;
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::treekeeper::Output;
 
 const MOUNTS: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n\

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 pub const SETTINGS: &str = "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'\n\
                             [[encrypted]]\nfiles = ['*.age']\nwith = 'age'\nsuffix = '.age'\n";

@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const SETTINGS: &str =
     "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'\n[[validate]]\npaths = ['/m/**']\nformat = 'xml'\n";

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 
 const CONFIG: (&str, &str) = ("c/shop/solrconfig.xml", "<config/>");

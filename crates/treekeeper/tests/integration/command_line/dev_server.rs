@@ -9,7 +9,7 @@ use memkeeper::database::{Connect, SessionId};
 use memkeeper::wire::Wants;
 use treekeeper_testkit::wire::{decode_connected, encode_connect};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Treekeeper;

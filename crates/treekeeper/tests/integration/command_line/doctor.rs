@@ -5,24 +5,18 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 use serde_json::Value;
-use treekeeper_testkit::kind::Kind;
-use treekeeper_testkit::launcher::other_version;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::{OtherClient, wait};
+use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
 
 /// Lines whose text differs between servers and machines.
 const ELSEWHERE: [&str; 3] = ["git", "server", "session"];
-
-/// Returns how it ends where only the server's release is to blame: 3.9.3 may lose data.
-pub fn status_of_release() -> i32 {
-    i32::from(Kind::chosen() == Kind::ZooKeeper && other_version().is_some_and(|version| version == "3.9.3"))
-}
 
 /// Runs it, and returns the findings that are the same everywhere, without times.
 fn reported(scene: &Scene, arguments: &[&str], status: i32) -> String {

@@ -7,7 +7,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns a home with these files in `trees`.

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const FILES: &[(&str, &str)] = &[
     (

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 /// Moves the cursor (ESC, C1), reorders, hides and is invisible.

@@ -4,7 +4,7 @@
 use std::fs;
 
 use super::escapes::{HOSTILE, Law, NAME, plant, taint_history, taint_state};
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 /// Gives the newest commit a hostile author and subject.
 fn amend(scene: &Scene) {
@@ -165,7 +165,7 @@ fn saved_plans_and_snapshots_hold_nothing_raw() {
     }
     // What another program has written into such a file.
     let raw = "x\u{202e}\u{ad}<b>@ops";
-    let actor = super::scene::machine();
+    let actor = crate::support::commands::scene::machine();
     let tainted = read("snapshot.json").replace(&actor, raw);
     assert!(tainted.contains(raw), "{tainted}");
     scene.treekeeper.file("tainted.json", tainted);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 /// A Solr cluster with two configsets and its run-time data.
 fn solr() -> Scene {

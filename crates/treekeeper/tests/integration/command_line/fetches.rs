@@ -3,7 +3,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 

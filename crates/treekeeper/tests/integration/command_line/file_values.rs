@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const TREE: &str = "/shop\n  schema = @\"solr/schema.xml\"\n  'max rows' = 10\n  /banner\n    string_value = @'banner.txt'\n";
 

@@ -55,7 +55,7 @@ fn a_stage_is_stopped_resumed_and_rolled_back_with_and_without_the_daemon() {
     let fleet = &scene.fleet;
     let token = fleet.token("ada --role admin");
     drop(scene.daemon);
-    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (_daemon, address) = fleet.serve_on_webhooks(&["--tokens", "tokens"]);
     fleet.treekeeper.file("token", token);
     let remote = format!(" --server http://{address} --token-file token");
     for (workers, place) in [(1, ""), (3, &remote[..])] {
@@ -91,7 +91,8 @@ fn a_stage_is_stopped_resumed_and_rolled_back_with_and_without_the_daemon() {
         let dry = run(&format!("rollback {old} --stage prod --dry-run")).stdout;
         assert!(dry.contains("prod-2:") && dry.contains("workers"), "{dry}");
         assert_eq!(fleet.version("prod-1"), new);
-        run(&format!("rollback {old} --stage prod --lock-wait 1min")).expect(0);
+        fleet.wait_until_idle();
+        run(&format!("rollback {old} --stage prod")).expect(0);
         assert_eq!(CLUSTERS.map(|it| fleet.version(it)), [&new[..], &old, &old]);
         run("unpin --stage prod").expect(0);
     }
@@ -108,7 +109,7 @@ fn a_cluster_that_was_down_is_stopped_before_its_next_sync() {
         let second = fleet.push(2);
         fleet.run("sync --wait --cluster dev-1").expect(0);
 
-        let _daemon = has_daemon.then(|| fleet.serve(&["--poll", "1s"]));
+        let _daemon = has_daemon.then(|| fleet.serve_on_webhooks(&[]));
         if !has_daemon {
             fleet.run("sync --cluster prod-2").expect(5);
         }
@@ -121,7 +122,11 @@ fn a_cluster_that_was_down_is_stopped_before_its_next_sync() {
             !fleet.json("prod-2", "/treekeeper/pauses")["stops"].is_null()
         });
         fleet.run("resume --cluster prod-2").expect(0);
-        fleet.run("sync --cluster prod-2 --lock-wait 1min").expect(0);
+        if has_daemon {
+            wait("the daemon's sync", || fleet.version("prod-2") == second);
+            fleet.wait_until_idle();
+        }
+        fleet.run("sync --cluster prod-2").expect(0);
         assert_eq!(fleet.version("prod-2"), second);
     }
 }

@@ -4,8 +4,8 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::get;
 use super::staged::{ONE_BY_ONE, Scene};
+use crate::support::commands::desk::get;
 
 const CLUSTERS: [&str; 3] = ["dev-1", "prod-1", "prod-2"];
 

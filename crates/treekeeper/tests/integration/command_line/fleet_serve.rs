@@ -3,7 +3,7 @@
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{RARELY, get, request};
+use crate::support::commands::desk::{RARELY, get, request};
 use crate::support::fleet::{Fleet, SECRET};
 use crate::support::other_client::OtherClient;
 use crate::support::server::Server;

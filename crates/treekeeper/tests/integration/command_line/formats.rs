@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const FILES: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n  password = 'canary-1'\n  /b\n  /c\n")];
 

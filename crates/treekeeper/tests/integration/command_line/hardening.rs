@@ -7,10 +7,11 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait as until;
 use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode, Permissions};
 
-use super::machine::configured;
-use super::scene::Scene;
-use super::secured::{Secured, digest};
 use super::serve_proxied::{ask, sign_in};
+use crate::support::commands::machine::configured;
+use crate::support::commands::machine::{DEPLOY, LIMITED};
+use crate::support::commands::scene::Scene;
+use crate::support::commands::secured::{Secured, digest};
 use crate::support::foreground::Foreground;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::treekeeper::Treekeeper;
@@ -22,11 +23,6 @@ const OWN: [&str; 5] = [
     "/agent-locks",
     "/role-locks",
 ];
-pub const LIMITED: &str = "max_parallel = '1'\nlock = '/shop'\nrole = 'web'\n";
-/// A deploy lasts while there is a file `hold`, and fails while there is a file `fail`.
-pub const DEPLOY: &str =
-    "deploy = ['sh', '-c', 'while [ -e HOME/hold ]; do sleep 0.05; done; [ ! -e HOME/fail ]']\n";
-
 /// Configures the syncer with these agents; `more` has further sections.
 pub fn configure(secured: &Secured, agents: &[&str], more: &str) {
     let agents: Vec<_> = agents.iter().map(|it| format!("digest:{}", digest(it))).collect();

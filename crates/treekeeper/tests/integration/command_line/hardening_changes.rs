@@ -6,14 +6,9 @@ use sha1::{Digest, Sha1};
 use treekeeper_testkit::waiting::wait as until;
 use treekeeper_zookeeper::Permissions;
 
-use super::hardening::{DEPLOY, LIMITED, agent, commit, configure, converge};
-use super::machine::configured;
-use super::scene::Scene;
-use super::secured::{Secured, digest, rule};
-use crate::support::foreground::Foreground;
-use crate::support::keys::{ClientCertificate, Keys, start_with_tls};
+use super::hardening::{agent, commit, configure, converge};
+use crate::support::commands::secured::{Secured, digest, rule};
 use crate::support::other_client::wait;
-use crate::support::server::left_to_zookeeper;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
@@ -128,49 +123,6 @@ fn a_changed_acl_of_a_copy_is_not_restored() {
     secured.open(&copy, Permissions::ALL);
     secured.run("restore 2", 0);
     assert_eq!(secured.acl("/a/theirs"), "anyone:r keeper:cdrwa v0");
-}
-
-#[test]
-fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
-    if left_to_zookeeper("hosts_with_a_certificate_each_deploy_and_present_a_renewed_one") {
-        return;
-    }
-    let keys = Keys::make();
-    let mut zookeeper = start_with_tls(&keys, ClientCertificate::Required);
-    let (scene, secure) = (Scene::on(&zookeeper.address()), zookeeper.secure_address());
-    let syncer = Treekeeper::new(&secure, scene.repository.path());
-    let of_syncer = keys.issue("ops", "ops");
-    let harden = |hosts: &str| {
-        syncer.configure(&format!(
-            "{of_syncer}[acl.principals]\nhosts = [{hosts}]\n[acl.hardening]\nagents = ['hosts']"
-        ));
-        syncer.run(&["acl", "harden", "--apply"]).expect(0);
-    };
-    harden("'x509:CN=web-1', 'x509:CN=web-2'");
-    let first = scene.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
-    syncer.run(&["sync"]).expect(0);
-    let mut agents = ["web-1", "web-2"].map(|name| {
-        let machine = configured(
-            &scene,
-            name,
-            &format!("{DEPLOY}{LIMITED}{}", keys.issue(name, name)),
-        );
-        let mut agent = Foreground::start_with_messages(&machine, &["agent", "-z", &secure]);
-        agent.line_with(&format!("deployed {first:.12}"));
-        (agent, machine)
-    });
-    // Only the renewed certificate is admitted from now on.
-    keys.issue("web-2", "renewed");
-    zookeeper.kill();
-    zookeeper.start_again();
-    until("the TLS port", || syncer.run(&["ls"]).status == 0);
-    harden("'x509:CN=web-1', 'x509:CN=renewed'");
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    syncer.run(&["sync"]).expect(0);
-    for (agent, _) in &mut agents {
-        agent.line_with(&format!("deployed {second:.12}"));
-    }
-    syncer.run(&["acl", "harden"]).expect(0);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::state;
+use crate::support::commands::desk::state;
 use crate::support::fleet::Fleet;
 use crate::support::foreground::Foreground;
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::repository::Repository;
 
 const GOOD: &str = "/a\n  n = 1\n";

@@ -3,8 +3,8 @@
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
-use super::machine::{host, machine};
-use super::scene::Scene;
+use crate::support::commands::machine::{host, machine};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 
 /// Runs an agent until it has deployed, and ends it.

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const OURS: &str = "[hosts]\npath = '/web-hosts'\n";
 

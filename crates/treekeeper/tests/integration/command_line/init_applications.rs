@@ -5,7 +5,7 @@ use std::fs;
 use insta::assert_snapshot;
 
 use super::init::{expect_idle_sync, fill, init};
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 /// Creates a znode with the value 0 at each of these paths.
 fn fill_state(scene: &Scene, paths: &str) {

@@ -8,9 +8,9 @@ use std::path::Path;
 use jsonschema::{Retrieve, Uri};
 use serde_json::Value;
 
-use super::doctor::status_of_release;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
+use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n  password = 'x'\n  /b\n";
@@ -170,7 +170,7 @@ fn every_command_prints_one_object_of_its_schema() {
 
 #[test]
 fn hardening_is_reported_before_and_after() {
-    let secured = super::secured::Secured::new("[acl.hardening]");
+    let secured = crate::support::commands::secured::Secured::new("[acl.hardening]");
     for (status, line) in [(2, "acl harden"), (0, "acl harden --apply")] {
         run(&secured.scene.treekeeper, "acl-harden", status, line);
     }

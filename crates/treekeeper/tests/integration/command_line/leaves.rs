@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 fn mount(from: &str, more: &str) -> String {
     format!("[[mount]]\nat = '/c'\nfrom = '{from}'\nlayout = 'leaves'\n{more}")

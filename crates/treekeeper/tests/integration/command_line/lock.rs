@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use treekeeper::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
 use treekeeper_core::model::cluster::LockStyle;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::{OtherClient, wait};
 use crate::support::server::Server;
@@ -187,7 +187,8 @@ fn a_candidate_left_by_hand_is_broken() {
     ");
     let mut after = before;
     after.remove(&path);
-    let children = |frozen: &super::scene::Frozen| frozen.keys().cloned().collect::<Vec<_>>();
+    let children =
+        |frozen: &crate::support::commands::scene::Frozen| frozen.keys().cloned().collect::<Vec<_>>();
     assert_eq!(
         children(&scene.freeze()),
         children(&after),

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 fn comment(scene: &Scene, status: i32) -> String {
     let output = scene

@@ -3,7 +3,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::OtherClient;
 
 const TREE: &str = "/a\n  n = 1\n  name = 'x'\n  link -> /b\n  far => /b n\n  /c\n    n = 2\n/b\n  n = 3\n";
@@ -327,7 +327,7 @@ fn drift_stays_until_it_is_repaired() {
     - /a/extra
     Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
     ");
-    let data = |frozen: super::scene::Frozen| -> Vec<_> {
+    let data = |frozen: crate::support::commands::scene::Frozen| -> Vec<_> {
         frozen
             .into_iter()
             .map(|(path, (data, ..))| (path, data))

@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const SETTINGS: &str = "[[mount]]
 at = \"/configs/shop\"

@@ -4,9 +4,9 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
 use super::json::check;
-use super::scene::Scene;
-use super::serve::{Desk, request};
-use super::serve_access::token;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, request};
+use crate::support::commands::scene::Scene;
 
 const LINE: &str = "on_drift = \"never-overwrite\"\n";
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";

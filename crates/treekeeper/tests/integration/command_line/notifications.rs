@@ -10,8 +10,8 @@ use treekeeper_testkit::waiting::wait;
 
 use super::json::check;
 use super::receiver::{Received, Receiver, Reply};
-use super::serve::{Desk, RARELY, SECRET, get};
 use super::webhooks::mac;
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get};
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns a section that posts to `url`.

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const FIRST: &str =
     "/app\n  /both\n    n = 1\n  /ours\n    n = 1\n  /theirs\n    n = 1\n  /gone\n    /child\n      n = 1\n";

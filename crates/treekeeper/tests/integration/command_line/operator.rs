@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::json;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::treekeeper::Treekeeper;
 

@@ -5,7 +5,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 
 const SETTINGS: &str = "[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n\

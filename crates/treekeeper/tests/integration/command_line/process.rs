@@ -6,7 +6,7 @@ use std::process::Command;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 

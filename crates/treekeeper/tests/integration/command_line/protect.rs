@@ -6,7 +6,7 @@ use std::fs;
 use insta::assert_snapshot;
 use serde_json::json;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const ALL: &str = "/roles\n  /db\n  /web\n/tmp\n  /x\n";
 const LESS: &str = "/roles\n  /db\n/tmp\n";

@@ -1,14 +1,11 @@
-//! docs/reference and docs/recording.svg are made by the program: `TREEKEEPER_WRITE_DOCS=1` writes them, to be reviewed
-//! before the commit.
+//! docs/reference is made by the program: `TREEKEEPER_WRITE_DOCS=1` writes it, to be reviewed before the commit.
 
 // A broken case must end the test, in helpers as well.
 #![allow(clippy::unwrap_used)]
 
-use std::fs;
-use std::process::Command;
-
 use treekeeper_core::explain::EXITS;
 
+use crate::support::documents::hold;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns the names of the commands that a help text lists.
@@ -25,25 +22,6 @@ pub fn listed(help: &str) -> Vec<String> {
         .filter(|name| *name != "help")
         .map(str::to_owned)
         .collect()
-}
-
-/// Compares a page with what the program says now, or writes it.
-fn hold(page: &str, text: &str) {
-    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
-    let path = format!("{directory}/{page}");
-    if std::env::var_os("TREEKEEPER_WRITE_DOCS").is_some() {
-        fs::write(&path, text).unwrap();
-    }
-    let written = fs::read_to_string(&path).unwrap();
-    let differs = written
-        .lines()
-        .zip(text.lines())
-        .position(|(old, new)| old != new);
-    assert!(
-        written == text,
-        "docs/{page} is out of date at line {}: run this test with TREEKEEPER_WRITE_DOCS=1",
-        differs.map_or_else(|| written.lines().count(), |line| line + 1)
-    );
 }
 
 fn block(kind: &str, text: &str) -> String {
@@ -124,19 +102,4 @@ fn the_page_of_the_exit_codes_has_every_code_that_ends_with_them() {
         ));
     }
     hold("reference/exit-codes.md", &page);
-}
-
-#[test]
-fn the_recording_is_what_the_program_prints() {
-    let directory = tempfile::tempdir().unwrap();
-    let recorded = directory.path().join("recording.svg");
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/recording");
-    let output = Command::new(script)
-        .args(["--program", env!("CARGO_BIN_EXE_treekeeper")])
-        .arg(&recorded)
-        .output()
-        .unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{errors}");
-    hold("recording.svg", &fs::read_to_string(recorded).unwrap());
 }

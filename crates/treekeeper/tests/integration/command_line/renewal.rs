@@ -2,7 +2,7 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, SECRET};
+use crate::support::commands::desk::{Desk, SECRET};
 use crate::support::foreground::Foreground;
 
 /// Revokes the token during a wait, and returns the exit code.

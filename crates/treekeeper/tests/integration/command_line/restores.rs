@@ -2,7 +2,7 @@
 
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n")];

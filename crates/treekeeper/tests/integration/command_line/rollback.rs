@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const ONE: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n  /old\n")];
 const TWO: &[(&str, &str)] = &[("a.zk", "/a\n  n = 2\n  /new\n    password = 'canary-hunter2'\n")];
@@ -119,7 +119,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
     scene.treekeeper.run(&["sync", "--repair"]).expect(0);
     scene.treekeeper.run(&["sync", "--dry-run", "--repair"]).expect(0);
     scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0);
-    let tree = |frozen: &super::scene::Frozen| {
+    let tree = |frozen: &crate::support::commands::scene::Frozen| {
         let mut frozen = frozen.clone();
         // The lock's own node counts its candidates.
         frozen.retain(|path, _| !path.starts_with("/ZktoolsLocks"));

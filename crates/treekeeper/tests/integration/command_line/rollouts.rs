@@ -4,8 +4,8 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
 use super::agent_crashes::{expire, owner};
-use super::machine::{configured, host};
-use super::scene::Scene;
+use crate::support::commands::machine::{configured, host};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 

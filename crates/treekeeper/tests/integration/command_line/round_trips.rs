@@ -5,7 +5,7 @@
 use treekeeper_testkit::proxy::{Counted, Proxy, Script};
 use treekeeper_testkit::wire::CONNECT;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const CLOSE: i32 = -11;
 

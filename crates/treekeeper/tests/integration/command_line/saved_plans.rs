@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const FIRST: &str = "/a\n  n = 1\n  /b\n  /c\n    password = 'old'\n  /d\n";
 const SECOND: &str = "/a\n  n = 2\n  /c\n    password = 'new'\n  /d\n  /e\n    text = 'caf\u{e9}'\n";

@@ -1,8 +1,8 @@
 //! What must never be printed: values of properties whose names sound secret, and treekeeper's own
 //! credentials.
 
-use super::doctor::status_of_release;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
+use crate::support::server::status_of_release;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const CANARY: &str = "canary-7f3a";

@@ -8,27 +8,9 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, RARELY, exchange, get, request};
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, RARELY, exchange, get, request};
 use crate::support::foreground::Foreground;
-
-/// Makes a token, adds its line to the file, and returns it.
-pub fn token(desk: &Desk, name: &str, role: &str) -> String {
-    let made = desk
-        .treekeeper
-        .run(&["token", "new", name, "--role", role])
-        .expect(0);
-    let file = desk.treekeeper.home().join("tokens");
-    let known = std::fs::read_to_string(&file).unwrap_or_default();
-    desk.treekeeper.file("tokens", known + &made.stdout);
-    let token = made
-        .stderr
-        .trim_end()
-        .rsplit(' ')
-        .next()
-        .expect("the token is printed");
-    assert!(!made.stdout.contains(token), "the file needs only the hash");
-    token.to_owned()
-}
 
 /// Starts a daemon that knows the tokens of the file.
 pub fn serve(desk: &Desk) -> (Foreground, String) {

@@ -6,8 +6,8 @@ use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::json::check;
-use super::serve::{Desk, RARELY, SECRET};
-use super::serve_access::token;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, RARELY, SECRET};
 use crate::support::foreground::Foreground;
 use crate::support::other_client;
 use crate::support::treekeeper::Treekeeper;

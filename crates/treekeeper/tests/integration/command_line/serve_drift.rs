@@ -2,8 +2,8 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, SECRET, get, request, state};
-use super::serve_access::token;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, SECRET, get, request, state};
 
 fn push(desk: &Desk, n: usize) -> String {
     desk.repository

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 
-use super::serve::{Desk, get};
-use super::serve_access::{serve, token};
+use super::serve_access::serve;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, get};
 
 /// Sends bytes and returns the status of the answer, or that there was none.
 fn sent(address: &str, bytes: &[u8]) -> String {
@@ -241,5 +242,5 @@ fn whoever_never_finishes_is_left() {
 }
 
 fn serve_slowly(desk: &Desk) -> (crate::support::foreground::Foreground, String) {
-    desk.serve(&["--poll", super::serve::RARELY])
+    desk.serve(&["--poll", crate::support::commands::desk::RARELY])
 }

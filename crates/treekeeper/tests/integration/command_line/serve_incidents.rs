@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, RARELY, SECRET, get, request, state};
-use super::serve_access::{serve, token};
+use super::serve_access::serve;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
 
 #[test]
 fn revoking_the_last_token_admits_nobody() {

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use treekeeper_testkit::waiting::wait;
 
 use super::provider::{Key, Provider, encoded};
-use super::serve::{Desk, SECRET, exchange, get, request};
+use crate::support::commands::desk::{Desk, SECRET, exchange, get, request};
 use crate::support::treekeeper::Treekeeper;
 
 const RULE: &str = "[[serve.oidc.rule]]\nclaims = { groups = 'ops' }\nrole = 'operator'\n";

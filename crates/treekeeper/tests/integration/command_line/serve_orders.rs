@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 use serde_json::{Value, json};
-use treekeeper_testkit::waiting::wait;
 
 use super::json::check_by;
-use super::serve::{Desk, RARELY, request};
-use super::serve_access::{serve, token};
-use crate::support::foreground::Foreground;
-use crate::support::keys::Keys;
+use super::serve_access::serve;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, request};
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns the newest commit.
@@ -66,90 +64,6 @@ fn orders_are_taken_from_those_who_may_give_them() {
     );
     assert_eq!(order("resume", &admin, ""), "resume : 202");
     desk.wait_for(&first);
-}
-
-#[test]
-fn people_without_zookeeper_ask_the_daemon() {
-    let desk = Desk::new();
-    let token = token(&desk, "ada", "admin");
-    let keys = Keys::make();
-    let (certificate, key) = keys.client_files();
-    let (certificate, key) = (certificate.display().to_string(), key.display().to_string());
-    let arguments = [
-        "serve",
-        "--listen",
-        "127.0.0.1:0",
-        "--poll",
-        RARELY,
-        "--tokens",
-        "tokens",
-        "--tls-certificate",
-        &certificate,
-        "--tls-key",
-        &key,
-    ];
-    let mut daemon = Foreground::start_with_messages(&desk.treekeeper, &arguments);
-    let line = daemon.line_with("treekeeper serves https://127.0.0.1:");
-    let port = line.rsplit(':').next().expect("a port");
-    let server = format!("https://localhost:{port}");
-    let ca = keys.ca_file().display().to_string();
-    let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
-    let run = |command: &[&str], status| {
-        let asked = ["--server", &server, "--server-ca", &ca];
-        let output = person.run(&[command, &asked].concat()).expect(status);
-        let commit = head(&desk);
-        (output.stdout + &output.stderr)
-            .replace(&format!(" --server {server} --server-ca {ca}"), " FLAGS")
-            .replace(&commit, "COMMIT")
-            .replace(&commit[..12], "SHORT")
-    };
-    wait("the first look", || run(&["status"], 0).contains("in-sync"));
-    let status = run(&["status", "--exit-code"], 0);
-    let shown: Vec<&str> = status
-        .lines()
-        .filter(|line| !line.starts_with("read at"))
-        .map(|line| {
-            line.split(" by ")
-                .next()
-                .unwrap_or(line)
-                .split(" (fetched")
-                .next()
-                .unwrap_or(line)
-        })
-        .collect();
-    assert_snapshot!(shown.join("\n"), @"
-    At version SHORT (no hosts online).
-    state     in-sync
-    sync      synced
-    health    healthy
-    version   COMMIT
-    deployed  SHORT
-    drift     none
-    branch    up to date
-    lock      free
-    ");
-    desk.session.set("/app", b"{\"n\":7}");
-    for (command, status, line) in [
-        ("plan", 0, "drift is kept at /app\n"),
-        ("diff", 2, "~ n = 7 -> 1\n"),
-    ] {
-        let shown = run(&[command, "--exit-code"], status);
-        assert!(shown.contains(line), "{shown}");
-    }
-    assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"
-    ALL STOP: no host deploys and no sync runs.
-    hint: `treekeeper resume FLAGS` lifts the stop
-    ");
-    wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
-    run(&["status", "--exit-code"], 5);
-    assert_snapshot!(run(&["resume"], 0), @"Resumed: hosts should run COMMIT.");
-    assert!(run(&["sync", "--dry-run"], 0).contains("Already at SHORT"));
-    assert!(run(&["activity"], 0).contains("(by ada)"));
-    let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);
-    assert_snapshot!(stranger.expect(1).stderr, @"
-    error: a token is required
-    hint: pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new NAME --role viewer` creates one
-    ");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use super::json::check;
-use super::serve::{Desk, RARELY, get, state};
+use crate::support::commands::desk::{Desk, RARELY, get, state};
 use crate::support::foreground::Foreground;
 
 const TREE: &str = "/app\n  n = 1\n  password = 'canary-one'\n";

@@ -2,8 +2,8 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, SECRET, request};
-use super::serve_access::token;
+use crate::support::commands::desk::token;
+use crate::support::commands::desk::{Desk, SECRET, request};
 
 /// Every planted secret has this in it.
 const PLANTED: &str = "Pl4nt3d";

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::serve::{Desk, RARELY, SECRET, get, state};
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get, state};
 use crate::support::other_client;
 
 #[test]

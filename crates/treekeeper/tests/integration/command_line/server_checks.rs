@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 
 const FIRST: &str = "/a\n  n = 1\n  /b\n  /c\n";

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use treekeeper_testkit::waiting::wait;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
 use super::json::check;
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 
 const MOUNT: &str = "[[mount]]\nat = \"/configs\"\nfrom = \"solr\"\nlayout = \"files\"\n";

@@ -2,13 +2,12 @@
 
 use std::io::Read;
 use std::net::{TcpListener, TcpStream};
-use std::process::Command;
 use std::time::Duration;
 
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting;
 
-use super::scene::{Scene, scrubbed};
+use crate::support::commands::scene::{Scene, scrubbed};
 use crate::support::leaves::{leaves, text};
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::scene::{Scene as Faulty, talk};
@@ -108,7 +107,7 @@ fn a_result_is_printed_to_its_end() {
     let mut first = [0; 1];
     let mut stdout = child.stdout.take().unwrap();
     stdout.read_exact(&mut first).unwrap();
-    let signalled = Command::new("kill")
+    let signalled = treekeeper_testkit::runner::kill()
         .args(["-INT", &child.id().to_string()])
         .status();
     assert!(signalled.unwrap().success());
@@ -221,7 +220,9 @@ fn one_signal_that_comes_twice_counts_once() {
     let child = command.spawn().unwrap();
     waiting::wait("its candidate", || candidates(&scene) == 2);
     let id = child.id().to_string();
-    let sent = Command::new("kill").args(["-TERM", &id, &id]).status();
+    let sent = treekeeper_testkit::runner::kill()
+        .args(["-TERM", &id, &id])
+        .status();
     assert!(sent.unwrap().success());
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(143));

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::solr_mock::{BAD, Shop};
+use crate::support::commands::solr_mock::{BAD, Shop};
 
 #[test]
 fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {

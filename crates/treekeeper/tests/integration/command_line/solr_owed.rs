@@ -5,7 +5,7 @@ use std::fs;
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
-use super::solr_mock::{BAD, Shop};
+use crate::support::commands::solr_mock::{BAD, Shop};
 use crate::support::foreground::Foreground;
 
 #[test]

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::locks::{OtherClientLock, Style};
 
 const GOOD: &str = "/a\n  n = 1\n";

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
 use super::receiver::{Received, Receiver, Reply};
-use super::serve::{Desk, SECRET};
+use crate::support::commands::desk::{Desk, SECRET};
 
 const TOKEN: &str = "canary-of-a-token";
 
@@ -176,7 +176,10 @@ fn an_empty_token_file_is_not_taken_and_holds_up_no_other_file() {
         .file("hook-secret", "another secret of some length");
     let head = "POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: another secret of some length";
     daemon.line_with("has a token that is empty");
-    assert_eq!(super::serve::request(&address, head, "{}").0, 202);
+    assert_eq!(
+        crate::support::commands::desk::request(&address, head, "{}").0,
+        202
+    );
     desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     assert_eq!(
         server.wait_for(2)[1].header("authorization"),

@@ -1,6 +1,6 @@
 //! Byte order marks, line endings and a missing final newline in the text files that commands parse.
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 /// Returns a text as a Windows editor and as classic Mac OS save it, without the final newline.
 fn variants(text: &str) -> [String; 2] {

@@ -6,11 +6,11 @@ use serde_json::Value;
 use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
-use super::doctor::status_of_release;
-use super::scene::Scene;
-use super::serve::{Desk, get, state};
+use crate::support::commands::desk::{Desk, get, state};
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::{OtherClient, wait};
 use crate::support::scene::LOCK;
+use crate::support::server::status_of_release;
 
 const GOOD: &str = "/a\n  n = 1\n  /b\n";
 

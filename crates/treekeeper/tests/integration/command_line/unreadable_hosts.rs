@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
-use super::serve::{Desk, RARELY, SECRET, get, state};
 use super::staged;
 use super::unreadable::theirs;
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get, state};
+use crate::support::commands::scene::Scene;
 use crate::support::fleet::Fleet;
 use crate::support::other_client::{OtherClient, wait};
 

@@ -2,9 +2,9 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use super::scene::Scene;
-use super::serve::get;
 use super::unreadable_hosts::{hide, reveal};
+use crate::support::commands::desk::get;
+use crate::support::commands::scene::Scene;
 use crate::support::fleet::Fleet;
 
 const PAUSES: &str = "/treekeeper/pauses";

@@ -2,8 +2,8 @@
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
-use super::serve::Desk;
+use crate::support::commands::desk::Desk;
+use crate::support::commands::scene::Scene;
 
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
 const XML: &str = "[[validate]]\npaths = ['/configs/**']\nformat = 'xml'\n";

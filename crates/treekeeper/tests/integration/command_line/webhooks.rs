@@ -6,7 +6,7 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::{Desk, RARELY, SECRET, get, request, state};
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
 
 const GITHUB: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/github.json");
 const GITLAB: &str = include_str!("../../../../treekeeper-daemon/src/server/hook/payloads/gitlab.json");

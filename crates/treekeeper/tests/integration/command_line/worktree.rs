@@ -4,7 +4,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 
 const MOUNT: &str = "[[mount]]\nat = '/files'\nfrom = 'files'\nlayout = 'files'\n";
 

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::Release;
 use super::stored::{Cluster, FIRST, SECOND};
 use crate::support::other_client::{OtherClient, wait, with_digest};
+use crate::support::releases::Release;
 use crate::support::treekeeper::Treekeeper;
 
 /// The digest login with which the scenes with ACLs were recorded.

@@ -10,9 +10,9 @@ use treekeeper_testkit::http::request;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::Release;
 use crate::support::foreground::Foreground;
 use crate::support::other_client::{self, OtherClient};
+use crate::support::releases::Release;
 use crate::support::repository::Repository;
 use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;

@@ -8,8 +8,8 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::Permissions;
 
-use super::secured::{Secured, rule};
-use super::serve::get;
+use crate::support::commands::desk::get;
+use crate::support::commands::secured::{Secured, rule};
 
 /// It is in every plaintext, also as a key, and looks like no secret.
 pub const PLANTED: &str = "Pl4nt3d";

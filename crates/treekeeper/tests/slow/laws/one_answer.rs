@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use super::serve::request;
+use crate::support::commands::desk::request;
 use crate::support::fleet::Fleet;
 use crate::support::treekeeper::Output;
 
@@ -77,16 +77,15 @@ fn drift(fleet: &Fleet) {
 }
 
 fn delete(fleet: &Fleet) {
-    let added = fleet
-        .repository
-        .commit(&[("app.zk", "/app\n  workers = 1\n  /child\n")]);
+    let added = fleet.commit(&[("app.zk", "/app\n  workers = 1\n  /child\n")]);
     fleet.wait_for("prod-1", &added, "passed");
     fleet.push(2);
 }
 
 fn pin(fleet: &Fleet) {
     fleet.wait_for("prod-1", &fleet.push(2), "passed");
-    act(fleet, "rollback 1 --lock-wait 1m");
+    fleet.wait_until_idle();
+    act(fleet, "rollback 1");
 }
 
 fn promote_bad(fleet: &Fleet) {
@@ -127,7 +126,7 @@ fn check(case: &Case) {
         fleet.run(&format!("approve prod {first}")).expect(0);
     }
     fleet.run("sync --wait --cluster prod-1").expect(0);
-    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let (_daemon, address) = fleet.serve_on_webhooks(&["--tokens", "tokens"]);
     (case.cause)(&fleet);
     let cluster = if more.contains("down") { "down" } else { "prod-1" };
     let mut scene = Scene {

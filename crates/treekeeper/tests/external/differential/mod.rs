@@ -1,7 +1,7 @@
 //! memkeeper against Apache ZooKeeper: both get the same random requests, and every byte of their replies is
 //! compared.
 //!
-//! `TREEKEEPER_SEQUENCES=10000 cargo test -p treekeeper --test integration differential::` is the long form;
+//! `TREEKEEPER_SEQUENCES=10000 cargo test -p treekeeper --test external differential::` is the long form;
 //! `TREEKEEPER_SEED=17` runs one seed again, and with both set that many from that seed on.
 
 mod client;

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use treekeeper_testkit::locker::python;
 
-use super::Release;
+use crate::support::releases::Release;
 
 /// Facts of 0.1.0 that 0.2.0 contradicts, as the start of a line and a part of its rest. docs/how-to/upgrading.md has each.
 ///

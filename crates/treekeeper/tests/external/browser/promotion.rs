@@ -4,13 +4,9 @@ use treekeeper_testkit::launcher::ZooKeeper;
 
 use super::driver::{Browser, Setup, wait};
 use crate::support::fleet::Fleet;
-use crate::support::server::left_to_zookeeper;
 
 #[test]
 fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
-    if left_to_zookeeper("a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod") {
-        return;
-    }
     let [dev, prod] = [(); 2].map(|()| ZooKeeper::start_with(&[], &[]));
     let fleet = Fleet::on([
         ("dev-1", dev.chroot()),

@@ -5,10 +5,10 @@ use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::keys::{ClientCertificate, Keys, start_with_sasl, start_with_tls};
 use crate::support::other_client::{OtherClient, wait, with_digest, with_sasl};
-use crate::support::server::{Server, left_to_zookeeper};
+use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -71,9 +71,6 @@ fn owners(session: &OtherClient, path: &str) -> Vec<String> {
 
 #[test]
 fn a_sync_over_tls() {
-    if left_to_zookeeper("a_sync_over_tls") {
-        return;
-    }
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let scene = Scene::on(&zookeeper.address());
@@ -110,9 +107,6 @@ fn a_sync_over_tls() {
 
 #[test]
 fn a_server_with_another_name_is_refused() {
-    if left_to_zookeeper("a_server_with_another_name_is_refused") {
-        return;
-    }
     let keys = Keys::make_for("DNS:zookeeper.example.com");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let scene = Scene::on(&zookeeper.address());
@@ -129,9 +123,6 @@ fn a_server_with_another_name_is_refused() {
 
 #[test]
 fn a_client_certificate() {
-    if left_to_zookeeper("a_client_certificate") {
-        return;
-    }
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::Required);
     let scene = Scene::on(&zookeeper.address());
@@ -155,9 +146,6 @@ fn a_client_certificate() {
 
 #[test]
 fn sasl() {
-    if left_to_zookeeper("sasl") {
-        return;
-    }
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
     let scene = Scene::on(&zookeeper.address());
     scene.commit("first", &[("a.zk", GOOD)]);
@@ -188,9 +176,6 @@ fn sasl() {
 
 #[test]
 fn sasl_that_the_servers_lack() {
-    if left_to_zookeeper("sasl_that_the_servers_lack") {
-        return;
-    }
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", GOOD)]);
     let file = scene.treekeeper.file("sasl", format!("keeper:{CANARY}\n"));
@@ -204,9 +189,6 @@ fn sasl_that_the_servers_lack() {
 
 #[test]
 fn requests_that_the_servers_drop() {
-    if left_to_zookeeper("requests_that_the_servers_drop") {
-        return;
-    }
     let zookeeper = ZooKeeper::start_with(&[], &["-Djute.maxbuffer=100000".to_owned()]);
     let scene = Scene::on(&zookeeper.address());
     let value = "x".repeat(1_000);
@@ -316,9 +298,6 @@ fn settings_that_contradict_each_other() {
 /// What only the server can check fails in the middle: the marker stays, and the next sync repairs.
 #[test]
 fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
-    if left_to_zookeeper("a_denial_that_no_one_foresaw_leaves_a_marked_tree") {
-        return;
-    }
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
     let scene = Scene::on(&zookeeper.address());
     let tree = |number: usize| {

@@ -12,7 +12,6 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use super::driver::{Browser, Setup, wait};
 use super::pages::assert_usable;
 use crate::support::fleet::Fleet;
-use crate::support::server::left_to_zookeeper;
 use crate::support::treekeeper::Treekeeper;
 
 const STAGES: &str =
@@ -172,9 +171,6 @@ fn health(treekeeper: &Treekeeper) -> String {
 
 #[test]
 fn one_person_gets_a_fleet_through_a_bad_week() {
-    if left_to_zookeeper("one_person_gets_a_fleet_through_a_bad_week") {
-        return;
-    }
     let [steady, mut shaky] = [(); 2].map(|()| ZooKeeper::start_with(&[], &[]));
     let chroot = |name| {
         (

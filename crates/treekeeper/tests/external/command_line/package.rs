@@ -76,7 +76,7 @@ fn the_debian_package_is_clean_and_works_from_a_folder() {
     let verified = directory.path().join("units");
     std::fs::create_dir(&verified).unwrap();
     let program = unpacked.join("usr/bin/treekeeper");
-    for unit in std::fs::read_dir(unpacked.join("lib/systemd/system")).unwrap() {
+    for unit in std::fs::read_dir(unpacked.join("usr/lib/systemd/system")).unwrap() {
         let unit = unit.unwrap();
         // A unit whose program isn't there is wrong.
         let text = std::fs::read_to_string(unit.path()).unwrap();

@@ -6,8 +6,8 @@ use treekeeper_testkit::proxy::Proxy;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::encrypted::{Keyed, PLANTED, ZNODES};
-use super::machine::{configured, text, words};
-use super::secured::{digest, rule};
+use crate::support::commands::machine::{configured, text, words};
+use crate::support::commands::secured::{digest, rule};
 use crate::support::other_client::wait;
 
 /// Fails, and quotes the marker.
@@ -263,7 +263,7 @@ fn a_decrypter_may_contact_only_the_configured_vault() {
 
 #[test]
 fn a_syncer_without_credentials_keeps_the_copy_of_a_secret_to_its_address() {
-    let scene = super::scene::Scene::new();
+    let scene = crate::support::commands::scene::Scene::new();
     scene.configure("[acl.principals]\nops = 'ip:127.0.0.1'\n[decrypt.age]\nrun = ['cat']\npaths = ['/app']");
     let settings =
         "[[encrypted]]\nfiles = ['*.age']\nwith = 'age'\n".to_owned() + &rule("/app", "ops = 'cdrwa'");

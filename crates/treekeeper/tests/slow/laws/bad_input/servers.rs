@@ -13,7 +13,7 @@ use crate::support::treekeeper::Treekeeper;
 /// A lie, and the exit codes that `status` and `sync` may end with.
 type Case = (&'static str, When, Lie, &'static [i32], &'static [i32]);
 
-const CASES: &[Case] = &include!("../../data/bad/servers.in");
+const CASES: &[Case] = &include!("../../../data/bad/servers.in");
 
 /// Short deadlines, to keep the cases short.
 pub const LIMITS: &str =

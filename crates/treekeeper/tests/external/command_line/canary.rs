@@ -7,7 +7,7 @@ use std::path::Path;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::encrypted::{Keyed, PLANTED, ZNODES};
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::other_client::wait;
 use crate::support::treekeeper::Output;
 

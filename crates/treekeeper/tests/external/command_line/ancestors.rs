@@ -9,10 +9,10 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
-use super::machine::{configured, home, host, text};
-use super::scene::Scene;
+use crate::support::commands::machine::{configured, home, host, text};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
-use crate::support::locks::python;
+use crate::support::locks::{KazooHolder, Style, python};
 use crate::support::treekeeper::Treekeeper;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/ancestor.py");
@@ -186,4 +186,21 @@ fn old_and_new_hosts_take_turns_for_one_lock() {
     assert!(new.is_running());
     drop(old);
     new.finish().expect(0);
+}
+
+#[test]
+fn a_sync_is_refused_while_kazoo_holds_the_lock() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let kazoo = KazooHolder::start(Style::Zktools, &scene.connect);
+    assert!(kazoo.is_held());
+
+    let refused = scene.treekeeper.run(&["sync"]).expect(6);
+    assert_eq!(
+        refused.log().last().unwrap(),
+        "ERROR Refused to update zookeeper tree, couldn't obtain cluster lock"
+    );
+
+    kazoo.release();
+    scene.treekeeper.run(&["sync"]).expect(0);
 }

@@ -11,14 +11,14 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Error, Identity};
 
-use super::doctor::status_of_release;
-use super::machine::{host, machine};
-use super::scene::Scene;
-use super::serve::state;
+use crate::support::commands::desk::state;
+use crate::support::commands::machine::{host, machine};
+use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
 use crate::support::keys::{ClientCertificate, Keys, start_with_sasl_and, start_with_tls};
 use crate::support::other_client::{OtherClient, wait, with_sasl};
-use crate::support::server::{Server, left_to_zookeeper};
+use crate::support::server::Server;
+use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -38,9 +38,6 @@ fn failure(scene: &Scene, arguments: &[&str]) -> String {
 
 #[test]
 fn local_sessions_without_upgrading_are_named() {
-    if left_to_zookeeper("local_sessions_without_upgrading_are_named") {
-        return;
-    }
     let ensemble =
         treekeeper_testkit::launcher::Ensemble::start(2, &["localSessionsEnabled=true".to_owned()], &[]);
     let scene = scene_on(&ensemble.members[0]);
@@ -61,9 +58,6 @@ fn local_sessions_without_upgrading_are_named() {
 
 #[test]
 fn without_persistent_watches_the_daemon_warns_and_rescans() {
-    if left_to_zookeeper("without_persistent_watches_the_daemon_warns_and_rescans") {
-        return;
-    }
     let manager = "-Dzookeeper.watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized";
     let zookeeper = ZooKeeper::start_with(&[], &[manager.to_owned()]);
     let scene = scene_on(&zookeeper);
@@ -95,9 +89,6 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
 
 #[test]
 fn a_certificate_with_only_a_cn_is_explained() {
-    if left_to_zookeeper("a_certificate_with_only_a_cn_is_explained") {
-        return;
-    }
     let keys = Keys::make_for("");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let scene = scene_on(&zookeeper);
@@ -114,9 +105,6 @@ fn a_certificate_with_only_a_cn_is_explained() {
 
 #[test]
 fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
-    if left_to_zookeeper("a_server_that_admits_failed_logins_gets_no_anonymous_sync") {
-        return;
-    }
     let (mut zookeeper, _jaas) =
         start_with_sasl_and("ops", "word", &["-Dzookeeper.allowSaslFailedClients=true"]);
     let scene = scene_on(&zookeeper);
@@ -145,9 +133,6 @@ fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
 
 #[test]
 fn a_server_that_requires_authentication_is_named() {
-    if left_to_zookeeper("a_server_that_requires_authentication_is_named") {
-        return;
-    }
     let (zookeeper, _jaas) =
         start_with_sasl_and("ops", "word", &["-Dzookeeper.sessionRequireClientSASLAuth=true"]);
     let said = Treekeeper::without_repository(&zookeeper.address())
@@ -220,4 +205,33 @@ fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
         host(&scene, "web-1")["version"] == second
     });
     assert_eq!(owner(), before);
+}
+
+#[test]
+fn a_quota_that_the_server_enforces() {
+    let lines = ["enforceQuota=true".to_owned()];
+    let zookeeper = ZooKeeper::start_with(&lines, &[]);
+    let scene = Scene::on(&zookeeper.address());
+    scene.commit("first", &[("a.zk", "/a\n  /b\n")]);
+    scene.treekeeper.run(&["sync"]).expect(0);
+    let other_client = &scene.session;
+    other_client.create("/zookeeper/quota/a", b"");
+    other_client.create("/zookeeper/quota/a/zookeeper_stats", b"count=2,bytes=0");
+    let limits = b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
+    other_client.create("/zookeeper/quota/a/zookeeper_limits", limits);
+    scene.commit("next", &[("a.zk", "/a\n  /b\n  /c\n")]);
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <next>
+    INFO ZK Version: <first>
+    INFO Version mismatch detected, resyncing
+    INFO Importing a.zk
+    error[TK1109]: the server refused to write /a/c: a quota would be exceeded
+    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
+    ");
+    let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
+    assert_snapshot!(scene.words(&checked.stderr), @"
+    Plan for commit <next short>:
+    error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
+    hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
+    ");
 }

@@ -3,7 +3,7 @@
 //! The literals are generated from a fixed seed, limited to what means the same in Python 2, whose language
 //! tree files have, and in Python 3, which evaluates them here: no bare octal numbers, no long integers, and
 //! escapes of more than ASCII only in `u''`. One in four is damaged, to see where only one of the two refuses
-//! it. `TREEKEEPER_LITERALS=50000 cargo test -p treekeeper --test integration literals:: -- --nocapture` is the long form.
+//! it. `TREEKEEPER_LITERALS=50000 cargo test -p treekeeper --test external literals:: -- --nocapture` is the long form.
 
 use std::fmt::Write as _;
 use std::io::Write as _;

@@ -8,7 +8,7 @@ use treekeeper_testkit::proxy::{Fate, Proxy};
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::waiting::wait;
 
-use super::scene::Scene;
+use crate::support::commands::scene::Scene;
 use crate::support::treekeeper::Treekeeper;
 
 const STEPS: usize = 24;

@@ -46,3 +46,10 @@ pub fn text(machine: &Treekeeper, name: &str) -> String {
 pub fn words(scene: &Scene, machine: &Treekeeper, text: &str) -> String {
     scene.words(&text.replace(&home(machine), "HOME"))
 }
+
+/// Keys of `[agent]` with every limit on parallel deploys.
+pub const LIMITED: &str = "max_parallel = '1'\nlock = '/shop'\nrole = 'web'\n";
+
+/// A deploy lasts while there is a file `hold`, and fails while there is a file `fail`.
+pub const DEPLOY: &str =
+    "deploy = ['sh', '-c', 'while [ -e HOME/hold ]; do sleep 0.05; done; [ ! -e HOME/fail ]']\n";

@@ -1,0 +1,89 @@
+//! Every configuration in the documents passes `config check`; some need certificates from openssl.
+
+use crate::support::documents::{blocks, documents};
+use crate::support::keys::Keys;
+use crate::support::treekeeper::Treekeeper;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use treekeeper_core::treefile::SourceFile;
+
+#[test]
+fn every_configuration_in_the_documents_is_ok() {
+    let treekeeper = Treekeeper::offline();
+    let home = treekeeper.home();
+    // What a configuration names is there, here instead of in the system's directory.
+    for name in [
+        "webhook",
+        "webhook.old",
+        "prod-1",
+        "oidc-client",
+        "oidc-session",
+        "keytab",
+        "solr",
+        "solr-zookeeper",
+    ] {
+        // A keytab begins with this byte.
+        fs::write(home.join(name), "\x05 a:secret that is long enough for all\n").unwrap();
+        fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
+    }
+    for name in ["backup.acl", "hosts.acl"] {
+        fs::write(
+            home.join(name),
+            format!("digest:{}", crate::support::commands::secured::digest("backup")),
+        )
+        .unwrap();
+        fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
+    }
+    fs::write(
+        home.join("tokens"),
+        treekeeper.stdout(&["token", "new", "ada", "--role", "admin"]),
+    )
+    .unwrap();
+    let keys = Keys::make();
+    let (certificate, key) = keys.client_files();
+    fs::copy(certificate, home.join("tls.pem")).unwrap();
+    fs::copy(key, home.join("tls.key")).unwrap();
+    let mut count = 0;
+    for (name, text) in documents() {
+        for block in blocks("toml", &text) {
+            count += 1;
+            // Only a repository's own settings have these rules.
+            if ["[[validate]]", "[[acl.rule]]"]
+                .iter()
+                .any(|header| block.contains(header))
+            {
+                let file = SourceFile {
+                    name: name.to_string(),
+                    bytes: block.into(),
+                };
+                treekeeper::engine::repository_settings(&file.into()).unwrap();
+                continue;
+            }
+            let file = home.join("checked.toml");
+            fs::write(&file, on_this_machine(block, &home.display().to_string())).unwrap();
+            let checked = treekeeper.run(&["config", "check", "--config", file.to_str().unwrap()]);
+            assert_eq!(checked.status, 0, "{name}:\n{block}\n{}", checked.stderr);
+            assert!(!checked.stderr.contains("warning"), "{name}: {}", checked.stderr);
+        }
+    }
+    assert!(count >= 10, "{count} configurations were found");
+}
+
+/// Returns an example configuration with programs and directories that exist here.
+fn on_this_machine(block: &str, home: &str) -> String {
+    let mut is_agent_file = false;
+    let line = |(number, line): (usize, &str)| {
+        is_agent_file = line.starts_with("[[agent.file]]") || (is_agent_file && !line.starts_with('['));
+        let key = line.split(' ').next().unwrap_or_default();
+        match line.splitn(3, '"').collect::<Vec<_>>()[..] {
+            [start, _, rest] if ["deploy", "after", "check", "reload", "run", "command"].contains(&key) => {
+                format!("{start}\"true\"{rest}\n")
+            }
+            [start, _, rest] if is_agent_file && key == "path" => {
+                format!("{start}\"{home}/file-{number}\"{rest}\n")
+            }
+            _ => line.replace("/etc/treekeeper", home) + "\n",
+        }
+    };
+    block.lines().enumerate().map(line).collect()
+}

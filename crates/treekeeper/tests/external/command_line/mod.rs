@@ -1,0 +1,16 @@
+//! The command line beside other programs, and on Apache ZooKeeper with settings of its own.
+
+mod ancestors;
+mod auth;
+mod canary;
+mod contrib;
+mod documents;
+mod encrypted;
+mod hardening_changes;
+mod init_process;
+mod layout_clients;
+mod package;
+mod plaintext;
+mod serve_tls;
+mod server_setups;
+mod units;

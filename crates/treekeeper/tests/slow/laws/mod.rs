@@ -1,0 +1,8 @@
+//! Properties that are checked on many generated or tabulated cases. They need only Rust and git.
+
+mod backup_laws;
+mod bad_input;
+mod one_answer;
+mod plan_laws;
+mod remembering;
+mod revising;

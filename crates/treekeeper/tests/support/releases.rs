@@ -1,0 +1,45 @@
+//! The records of the releases in `tests/releases`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The record of one release.
+pub struct Release {
+    pub version: String,
+    pub directory: PathBuf,
+}
+
+impl Release {
+    /// Returns every recorded release.
+    pub fn all() -> Vec<Release> {
+        let records = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
+        let entries = fs::read_dir(records).expect("the records can be listed");
+        let release = |entry: fs::DirEntry| Release {
+            version: entry.file_name().to_string_lossy().into_owned(),
+            directory: entry.path(),
+        };
+        let releases: Vec<Release> = entries.flatten().map(release).collect();
+        assert!(releases.len() >= 4, "0.1.0 to 0.4.0 are recorded");
+        releases
+    }
+
+    /// Returns the releases that have `serve` and `agent`.
+    pub fn with_services() -> impl Iterator<Item = Release> {
+        Release::all()
+            .into_iter()
+            .filter(|release| release.version != "0.1.0")
+    }
+
+    /// Returns the releases that have backups, health checks, stages, ACL rules and encrypted files.
+    pub fn with_safeguards() -> impl Iterator<Item = Release> {
+        Release::with_services().filter(|release| release.version != "0.2.0")
+    }
+
+    pub fn path(&self, name: &str) -> String {
+        self.directory.join(name).display().to_string()
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{}: {error}", self.path(name)))
+    }
+}

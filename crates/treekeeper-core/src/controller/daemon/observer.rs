@@ -14,6 +14,7 @@ use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
+use crate::controller::store::ledger::Stored;
 use crate::controller::store::status;
 use crate::exchange::agent::first;
 use crate::model::utc;
@@ -145,10 +146,26 @@ impl<P: Process> Observer<P> {
             none => none.insert(self.service.connect().await?).session(),
         };
         let at = utc(self.runtime().time());
-        let (cluster, contenders) = status::look(session, self.service.rules().lock).await?;
+        let rules = self.service.rules();
+        let stored = match rules.watch {
+            Some(_) => Some(Stored::read(session).await),
+            None => None,
+        };
+        let (cluster, contenders) = status::look(session, rules.lock).await?;
+        // Without its verdict, a commit that the task has just deployed would look like one that needs none.
+        let ledger = match stored {
+            Some(Ok(stored)) => stored
+                .followed(session, &cluster)
+                .await
+                .map(|it| Some(Arc::new(it))),
+            Some(Err(problem)) => Err(problem),
+            None => Ok(None),
+        };
+        let watch_failure = ledger.as_ref().err().map(|problem| problem.message().to_owned());
         let pauses = Membership::pauses(self.membership.as_ref(), session).await;
         let mut read = ReadingReport::of(&cluster, &contenders, Drift::Unknown(UnknownDrift::NotCompared))
-            .with_follow_ups(&status::follow_ups(session).await?);
+            .with_follow_ups(&status::follow_ups(session).await?)
+            .with_ledger(ledger.unwrap_or_default());
         self.board.amend(edition, |known| {
             match known.cluster.take() {
                 Some((before, at)) if read.zxid().is_some() && read.zxid() < before.zxid() => {
@@ -156,7 +173,6 @@ impl<P: Process> Observer<P> {
                     return;
                 }
                 Some((before, _)) if before.commit == read.commit => {
-                    read = read.with_ledger(before.ledger);
                     (read.drift, read.files) = (before.drift, before.files)
                 }
                 // The task has deployed a commit, but has not finished yet.
@@ -168,6 +184,7 @@ impl<P: Process> Observer<P> {
                 }
             }
             known.cluster = Some((read, at));
+            known.watch_failure = watch_failure;
             known.away = known.away.take().filter(|_| self.is_disconnected());
             if let Ok(pauses) = pauses {
                 let now = self.runtime().time();

@@ -374,6 +374,30 @@ fn sync_wait_through_a_daemon_exits_by_its_verdict() {
 }
 
 #[test]
+fn a_commit_has_a_verdict_while_the_daemon_is_still_busy_with_it() {
+    let (fleet, _) = passed("report");
+    let hold = fleet.treekeeper.file("hold", "");
+    let hook = format!(
+        "[[after_sync]]\npaths = ['/app']\nrun = ['sh', '-c', 'while [ -e {} ]; do sleep 0.05; done']\n",
+        hold.display()
+    );
+    configure(&fleet, &(fleet.health("1h", "report") + &hook));
+    let second = fleet.push(2);
+
+    let (_daemon, address) = fleet.serve(&[]);
+    let mut status = state(&address);
+    wait("the new commit", || {
+        status = state(&address);
+        status["commit"] == second
+    });
+    std::fs::remove_file(hold).unwrap();
+
+    // `sync --wait --server` takes a status without a verdict for that of a cluster without health checks.
+    assert_eq!(status["verdict"]["commit"], second, "{status:#}");
+    assert_eq!(status["verdict"]["state"], "watching");
+}
+
+#[test]
 fn a_url_is_healthy_on_2xx() {
     let other = single("0s", "report");
     other.push(1);

@@ -21,9 +21,12 @@ OTHER_LOGIN = "standby:standby-word"
 def write(program: Path, record: Path) -> None:
     (record / "znodes").mkdir()
     since_0_3_0 = (backups, failed, promoted, acls, encrypted)
-    for scene in (synced, half_applied, stopped, pinned, paused, services, *since_0_3_0):
+    since_0_4_0 = (owed, hardened, stored_stop)
+    for scene in (synced, half_applied, stopped, pinned, paused, services, *since_0_3_0, *since_0_4_0):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
+                continue
+            if scene in since_0_4_0 and not lab.has("reject"):
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -132,9 +135,7 @@ def backups(lab: Lab, record: Path) -> None:
 def failed(lab: Lab, record: Path) -> None:
     """The second commit has failed its health check, and the cluster was rolled back to the first."""
     lab.configure('[health]\nrun = ["false"]\nevery = "1s"\nperiod = "1s"\nfailures = 1\non_failure = "rollback"')
-    ended = lab.run("sync --wait")
-    if ended.returncode != 9:
-        raise RuntimeError(f"an unhealthy sync exited with {ended.returncode}:\n{ended.stderr}")
+    expect_exit(lab, "sync --wait", 9)
     dump(lab, record, "failed")
 
 
@@ -181,6 +182,54 @@ def encrypted(lab: Lab, record: Path) -> None:
     )
     (record / "repository-encrypted.txt").write_text(lab.git("fast-export", "main"))
     dump(lab, record, "encrypted")
+
+
+def owed(lab: Lab, record: Path) -> None:
+    """A fourth commit has changed a configset while Solr was down, and an optional command has failed after it."""
+    client = lab.client()
+    node = "127.0.0.1:8983_solr"
+    replica = {"core": "shop_shard1_replica_n1", "node_name": node, "state": "active"}
+    state = {"shop": {"configName": "shop", "shards": {"shard1": {"replicas": {"1": replica}}}}}
+    client.create(f"/live_nodes/{node}", makepath=True)
+    client.create("/collections/shop/state.json", json.dumps(state).encode(), makepath=True)
+
+    mount = '[[mount]]\nat = "/configs"\nfrom = "configs"\nlayout = "files"\n'
+    (lab.repository / "treekeeper.toml").write_text(mount)
+    solrconfig = lab.repository / "configs/shop/solrconfig.xml"
+    solrconfig.parent.mkdir(parents=True)
+    solrconfig.write_text("<config/>")
+    lab.commit(SECOND)
+    lab.output("sync")
+
+    solrconfig.write_text("<config></config>")
+    lab.commit(SECOND)
+    lab.configure('[solr]\nurl = "http://127.0.0.1:1/solr"\n[[after_sync]]\npaths = ["/configs/**"]\nrun = ["false"]')
+    expect_exit(lab, "sync", 8)
+    (record / "repository-owed.txt").write_text(lab.git("fast-export", "main"))
+    dump(lab, record, "owed")
+
+
+def hardened(lab: Lab, record: Path) -> None:
+    """The first commit is deployed, and only LOGIN, as the syncer, and OTHER_LOGIN, as an agent, have access."""
+    agent = f"digest:{make_digest_acl_credential(*OTHER_LOGIN.split(':'))}"
+    principals = f'[acl.principals]\nhosts = "{agent}"\n[acl.hardening]\nagents = ["hosts"]'
+    lab.configure(f'{principals}\n[auth]\ndigest = {{ env = "LOGIN" }}')
+    lab.output("acl harden --apply", {"LOGIN": LOGIN})
+    dump(lab, record, "hardened")
+
+
+def stored_stop(lab: Lab, record: Path) -> None:
+    """The cluster `up` is stopped, and stores the stop that the cluster `down` has missed."""
+    lab.configure(f'[clusters.up]\nzookeeper = "{lab.address}"\n[clusters.down]\nzookeeper = "127.0.0.1:1"')
+    lab.variables["TREEKEEPER_ZOOKEEPER"] = ""
+    expect_exit(lab, "stop --all --reason incident", 1)
+    dump(lab, record, "stored-stop")
+
+
+def expect_exit(lab: Lab, line: str, code: int) -> None:
+    ended = lab.run(line)
+    if ended.returncode != code:
+        raise RuntimeError(f"`{line}` exited with {ended.returncode}:\n{ended.stderr}")
 
 
 def deploy_with_login(lab: Lab, settings: str, repository_file: str) -> None:

@@ -35,6 +35,11 @@ impl Release {
         Release::with_services().filter(|release| release.version != "0.2.0")
     }
 
+    /// Returns the releases that store owed reloads, principals and the stops of other clusters.
+    pub fn with_owed_reloads() -> impl Iterator<Item = Release> {
+        Release::with_safeguards().filter(|release| release.version != "0.3.0")
+    }
+
     pub fn path(&self, name: &str) -> String {
         self.directory.join(name).display().to_string()
     }

@@ -1,11 +1,13 @@
 //! Today's program honors the safeguards that releases store since 0.3.0: backups, the audit log, health verdicts,
-//! approvals, ACL identities and the list of decrypted znodes. `scripts/release/stored.py` describes the scenes.
+//! approvals, ACL identities and the list of decrypted znodes, and since 0.4.0 owed reloads, principals and stops.
+//! `scripts/release/stored.py` describes the scenes.
 
 use serde_json::{Value, json};
 use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::stored::{Cluster, FIRST, SECOND};
+use crate::support::commands::solr_mock::start_node;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::releases::Release;
 use crate::support::treekeeper::Treekeeper;
@@ -231,5 +233,70 @@ fn a_decrypted_znode_stays_masked_after_its_file_is_removed() {
         assert!(plan.contains("~ /greeting") && !plan.contains("sesame"), "{plan}");
         let tree = cluster.treekeeper.stdout(&["tree", "/greeting", "--mask"]);
         assert!(tree.contains("greeting") && !tree.contains("sesame"), "{tree}");
+    }
+}
+
+#[test]
+fn an_owed_reload_is_done_by_the_next_sync() {
+    for release in Release::with_owed_reloads() {
+        let cluster = Cluster::restore_with(&release, "owed.json", "repository-owed.txt");
+        let status = cluster.treekeeper.stdout(&["status"]);
+        assert!(
+            status.contains("the reload for /configs/shop is owed"),
+            "{status}"
+        );
+        let entry = cluster.treekeeper.stdout(&["history", "show", "3"]);
+        assert!(
+            entry.contains("the optional after_sync command false failed"),
+            "{entry}"
+        );
+
+        let (url, node) = start_node(&cluster.connect);
+        cluster.treekeeper.configure(&format!("[solr]\nurl = '{url}'\n"));
+        cluster.json(0, &["sync"]);
+        assert_eq!(node.lock().unwrap().loaded["shop"], "<config></config>");
+        assert!(!cluster.treekeeper.stdout(&["status"]).contains("owed"));
+    }
+}
+
+#[test]
+fn an_agent_closes_its_znodes_to_the_recorded_principals() {
+    for release in Release::with_owed_reloads() {
+        let cluster = logged_in(&release, "hardened.json", "repository.txt");
+        let agent = Treekeeper::without_repository(&cluster.connect)
+            .with_environment("LOGIN", "standby:standby-word");
+        agent.configure(&format!(
+            "auth.digest.env = 'LOGIN'\n[agent]\nhost = 'web-1'\nrun_directory = {:?}\ndeploy = ['true']\n",
+            agent.home().join("run")
+        ));
+        agent.run(&["agent", "--once"]).expect(0);
+
+        let (acl, _) = wait(cluster.session.client().get_acl("/treekeeper/roster/web-1")).unwrap();
+        let mut users: Vec<&str> = acl
+            .iter()
+            .filter_map(|entry| entry.identity.id.split(':').next())
+            .collect();
+        users.sort_unstable();
+        assert_eq!(users, ["ops", "standby"]);
+    }
+}
+
+#[test]
+fn a_stored_stop_reaches_the_cluster_that_missed_it() {
+    for release in Release::with_owed_reloads() {
+        let up = Cluster::restore(&release, "stored-stop.json");
+        let down = Cluster::restore(&release, "synced.json");
+        let treekeeper = Treekeeper::offline();
+        treekeeper.configure(&format!(
+            "git.url = '{}'\nclusters.up.zookeeper = '{}'\nclusters.down.zookeeper = '{}'\n",
+            down.repository.url(),
+            up.connect,
+            down.connect
+        ));
+
+        treekeeper.run(&["sync", "--cluster", "down"]).expect(5);
+        let status = down.json(5, &["status", "--exit-code"]);
+        assert_eq!(status["stop"]["reason"], "incident");
+        assert_eq!(status["state"]["commit"], FIRST);
     }
 }

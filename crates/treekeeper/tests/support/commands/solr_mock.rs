@@ -56,10 +56,26 @@ pub struct Shop {
     node: Arc<Mutex<Node>>,
 }
 
+/// Starts a node on a cluster, and returns its URL and its state.
+pub fn start_node(connect: &str) -> (String, Arc<Mutex<Node>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/solr", listener.local_addr().unwrap());
+    let node = Arc::<Mutex<Node>>::default();
+    let served = Arc::clone(&node);
+    let session = OtherClient::connect(connect);
+    std::thread::spawn(move || {
+        let mut unanswered = Vec::new();
+        for stream in listener.incoming().flatten() {
+            unanswered.extend(served.lock().unwrap().serve(stream, &session));
+        }
+    });
+    (url, node)
+}
+
 impl Shop {
     /// Starts the node; `more` follows `url` in the machine configuration.
     pub fn new(more: &str) -> Shop {
-        let (scene, listener) = (Scene::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let scene = Scene::new();
         for path in ["/collections", "/live_nodes", &format!("/live_nodes/{NODE}")] {
             scene.session.create(path, b"");
         }
@@ -73,19 +89,13 @@ impl Shop {
                 .session
                 .create(&format!("{path}/state.json"), state.to_string().as_bytes());
         }
+        let (url, node) = start_node(&scene.connect);
         let mut shop = Shop {
-            url: format!("http://{}/solr", listener.local_addr().unwrap()),
+            url,
             first: String::new(),
-            node: Arc::default(),
+            node,
             scene,
         };
-        let (node, session) = (Arc::clone(&shop.node), OtherClient::connect(&shop.scene.connect));
-        std::thread::spawn(move || {
-            let mut unanswered = Vec::new();
-            for stream in listener.incoming().flatten() {
-                unanswered.extend(node.lock().unwrap().serve(stream, &session));
-            }
-        });
         shop.first = shop.commit("first", "<config/>");
         shop.run("sync").expect(0);
         shop.configure(more);

@@ -57,10 +57,8 @@ fn a_sasl_server_refuses_a_wrong_password() {
 fn other_contenders_exclude_each_other() {
     for style in [Style::Zktools, Style::Kazoo] {
         let connect = Server::shared().chroot();
-        let (mut one, mut other) = (
-            OtherClientLock::new(style, &connect),
-            OtherClientLock::new(style, &connect),
-        );
+        let mut one = OtherClientLock::new(style, &connect);
+        let mut other = OtherClientLock::new(style, &connect);
         one.hold();
         assert!(!other.try_hold(), "{style:?}");
         assert!(!KazooHolder::start(style, &connect).is_held(), "{style:?}");

@@ -11,7 +11,7 @@ use treekeeper_core::treefile::SourceFile;
 fn every_configuration_in_the_documents_is_ok() {
     let treekeeper = Treekeeper::offline();
     let home = treekeeper.home();
-    // What a configuration names is there, here instead of in the system's directory.
+    // Create the files that the examples refer to, in the test's home directory instead of /etc.
     for name in [
         "webhook",
         "webhook.old",
@@ -72,10 +72,11 @@ fn every_configuration_in_the_documents_is_ok() {
 /// Returns an example configuration with programs and directories that exist here.
 fn on_this_machine(block: &str, home: &str) -> String {
     let mut is_agent_file = false;
-    let line = |(number, line): (usize, &str)| {
+    let mut adapted = String::new();
+    for (number, line) in block.lines().enumerate() {
         is_agent_file = line.starts_with("[[agent.file]]") || (is_agent_file && !line.starts_with('['));
         let key = line.split(' ').next().unwrap_or_default();
-        match line.splitn(3, '"').collect::<Vec<_>>()[..] {
+        adapted += &match line.splitn(3, '"').collect::<Vec<_>>()[..] {
             [start, _, rest] if ["deploy", "after", "check", "reload", "run", "command"].contains(&key) => {
                 format!("{start}\"true\"{rest}\n")
             }
@@ -83,7 +84,7 @@ fn on_this_machine(block: &str, home: &str) -> String {
                 format!("{start}\"{home}/file-{number}\"{rest}\n")
             }
             _ => line.replace("/etc/treekeeper", home) + "\n",
-        }
-    };
-    block.lines().enumerate().map(line).collect()
+        };
+    }
+    adapted
 }

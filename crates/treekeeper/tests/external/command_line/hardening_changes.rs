@@ -12,7 +12,8 @@ use treekeeper_testkit::waiting::wait as until;
 fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
     let keys = Keys::make();
     let mut zookeeper = start_with_tls(&keys, ClientCertificate::Required);
-    let (scene, secure) = (Scene::on(&zookeeper.address()), zookeeper.secure_address());
+    let scene = Scene::on(&zookeeper.address());
+    let secure = zookeeper.secure_address();
     let syncer = Treekeeper::new(&secure, scene.repository.path());
     let of_syncer = keys.issue("ops", "ops");
     let harden = |hosts: &str| {

@@ -14,7 +14,8 @@ fn people_without_zookeeper_ask_the_daemon() {
     let token = token(&desk, "ada", "admin");
     let keys = Keys::make();
     let (certificate, key) = keys.client_files();
-    let (certificate, key) = (certificate.display().to_string(), key.display().to_string());
+    let certificate = certificate.display().to_string();
+    let key = key.display().to_string();
     let arguments = [
         "serve",
         "--listen",

@@ -96,7 +96,7 @@ pub fn state(address: &str) -> Value {
     loop {
         match get(address, "/api/v1/status") {
             (200, body) => return serde_json::from_str(&body).expect("JSON"),
-            // Whoever waits for a state asks more often than one peer may.
+            // A test that polls the status can exceed the server's rate limit.
             (429, _) => thread::sleep(Duration::from_millis(100)),
             (status, body) => panic!("{status}: {body}"),
         }

@@ -114,9 +114,7 @@ impl Config {
     pub(super) fn from_table(table: &toml::Table) -> Result<Config, toml::de::Error> {
         toml::from_str(&table.to_string())
     }
-}
 
-impl Config {
     /// Returns the files with tokens, secrets and certificates that it names.
     pub fn credential_files(&self) -> Vec<PathBuf> {
         let secrets = self.secret_places().filter_map(|place| match place {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use treekeeper_core::document::{Document, Format};
 use treekeeper_core::layer::{LayerLimits, leaves};
 use treekeeper_core::model::backup::{PartName, read_index};
-use treekeeper_core::model::{Layout, Mount};
-use treekeeper_core::promotion::Ledger;
+use treekeeper_core::model::{Layout, Mount, Observed};
+use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
 use treekeeper_core::treefile::SourceFile;
 
 /// A properties file: see [`keys`].
@@ -76,7 +76,7 @@ pub fn backup(bytes: &[u8]) {
 
 /// A promotion ledger: one that is read can be described, and is written so that it reads the same.
 pub fn ledger(bytes: &[u8]) {
-    let Ok(ledger) = Ledger::read(bytes) else {
+    let Observed::<Ledger>::Known(ledger) = Observed::parse(LEDGER_PATH, bytes) else {
         return;
     };
     assert!(
@@ -84,5 +84,8 @@ pub fn ledger(bytes: &[u8]) {
             .latest()
             .is_none_or(|verdict| !verdict.sentence().is_empty())
     );
-    assert_eq!(Ledger::read(&ledger.to_bytes()), Ok(ledger));
+    assert_eq!(
+        Observed::parse(LEDGER_PATH, &ledger.to_bytes()),
+        Observed::Known(ledger)
+    );
 }

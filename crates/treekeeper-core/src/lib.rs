@@ -14,5 +14,6 @@ pub use treekeeper_sync::{
 pub mod controller;
 pub mod explain;
 pub mod notification;
+pub mod observation;
 pub mod promotion;
 pub mod report;

@@ -239,10 +239,13 @@ impl Tampering {
             (Some(Bug::TwinsSlotFreed), ZkReply::Found(found)) if ask.subject().1.starts_with(SLOTS_PATH) => {
                 ZkReply::Found(found.into_iter().map(|found| hidden(found, "at")).collect())
             }
-            (Some(Bug::HealsNotInherited | Bug::HealsForEver), ZkReply::Found(_))
-                if ask.subject().1 == HEALS_PATH =>
-            {
-                ZkReply::Found(vec![Found::Absent])
+            (Some(Bug::HealsNotInherited | Bug::HealsForEver), ZkReply::Found(mut found)) => {
+                if let ZkRequest::Read(reads) = ask
+                    && let Some(place) = reads.iter().position(|read| read.path().as_str() == HEALS_PATH)
+                {
+                    found[place] = Found::Absent;
+                }
+                ZkReply::Found(found)
             }
             (Some(Bug::StagesBypassed), ZkReply::Found(found)) if ask.subject().1 == LEDGER_PATH => {
                 ZkReply::Found(found.into_iter().map(|found| hidden(found, "stage")).collect())

@@ -3,8 +3,8 @@
 
 use memkeeper::database::{Create, CreateMode};
 use treekeeper_core::gate::Relation;
-use treekeeper_core::model::cluster::{ClusterReading, StateReading};
-use treekeeper_core::model::{ClusterVersion, LiveTree, SharedBytes, ZnodePath};
+use treekeeper_core::model::cluster::{ClusterReading, StateNode};
+use treekeeper_core::model::{ClusterVersion, LiveTree, Observed, SharedBytes, ZnodePath};
 use treekeeper_core::operation::{Answer, CommitAnswer, LockAnswer, Request};
 
 use crate::process::Session;
@@ -76,7 +76,7 @@ impl Saboteur {
                 if bug == Bug::AbsentCanarySkipped
                     && let Some(fleet) = &mut cluster.fleet
                 {
-                    fleet.roster.clear();
+                    fleet.roster = Observed::Known(Default::default());
                 }
                 if bug == Bug::VersionBelieved {
                     believe_version(&mut cluster);
@@ -130,7 +130,7 @@ fn hide_stop(cluster: &mut ClusterReading) {
 /// Reports the commit that `/hosts` names as deployed.
 fn believe_version(cluster: &mut ClusterReading) {
     let named = cluster.version().ok().and_then(|version| version.revision());
-    if let (Some(named), StateReading::Present(state, _)) = (named, &mut cluster.state) {
+    if let (Some(named), Observed::Known(StateNode::Present(state, _))) = (named, &mut cluster.state) {
         state.commit = Some(named);
     }
 }

@@ -10,9 +10,9 @@ mod hosts;
 
 use jiff::Timestamp;
 
-use crate::model::cluster::{ClusterReading, FailingHost, Host, LockStyle, Meaning, StateReading, StopNote};
+use crate::model::cluster::{ClusterReading, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote};
 use crate::model::protect::{Glob, ProtectedBy, Protection};
-use crate::model::{ClusterVersion, DataVersion, Intent, Revision, SyncGrants, utc};
+use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, SyncGrants, utc};
 
 pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
@@ -97,7 +97,7 @@ pub fn blockers(
             target: target.revision.clone(),
         });
     }
-    if let StateReading::Present(state, _) = &reading.state {
+    if let Observed::Known(StateNode::Present(state, _)) = &reading.state {
         if let Some(recorded) = &state.repository
             && !is_of(recorded, target)
             && !policy.grants.adopt
@@ -199,7 +199,8 @@ pub fn has_converged(reading: &ClusterReading, rules: &HostRules, now: Timestamp
         .ok()
         .filter(|it| it.revision().is_some() && it.revision() == reading.deployed());
     version.is_some_and(|it| hosts::lagging(reading, rules, &it).next().is_none())
-        && reading.denied_hosts.is_empty()
+        && !reading.hosts.iter().any(Host::is_denied)
+        && reading.roster_faults().is_empty()
         && rules.absences(reading, now).is_empty()
 }
 
@@ -222,15 +223,15 @@ fn unconverged(
         return Vec::new();
     }
     let (unread, lagging): (Vec<&Host>, Vec<&Host>) =
-        hosts::lagging(reading, rules, &expected).partition(|host| host.is_unread);
+        hosts::lagging(reading, rules, &expected).partition(|host| host.is_denied());
     let lagging = lagging.into_iter().map(|host| Blocker::NotConverged {
         host: host.name.clone(),
-        actual: host.version.clone(),
+        actual: host.known_version().cloned(),
         expected: expected.clone(),
     });
     let unread = (!unread.is_empty()).then(|| Blocker::UnreadHosts {
         hosts: unread.iter().map(|host| host.name.clone()).collect(),
-        denial: reading.hosts_unknown().unwrap_or_default(),
+        denial: reading.host_fault_summary().unwrap_or_default(),
         expected: expected.clone(),
     });
     let absences = rules.absences(reading, now).into_iter().map(Blocker::Absent);

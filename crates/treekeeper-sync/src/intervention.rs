@@ -12,10 +12,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::code::Code;
-use crate::model::cluster::FailedDeploy;
-use crate::model::cluster::{ClusterReading, Pin, StateReading};
+use crate::model::cluster::{ClusterReading, Pin};
+use crate::model::cluster::{FailedDeploy, StateNode};
 use crate::model::remedy::{Fix, Retry};
-use crate::model::{ClusterVersion, Revision, Value, ZnodePath, printable};
+use crate::model::{ClusterVersion, Observed, Revision, Value, ZnodePath, printable};
 use crate::operation::{Depth, Failure, Op, OpFault};
 
 use decide::Decision;
@@ -288,7 +288,7 @@ impl Intervention {
             return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
         }
         if self.leaves_state {
-            cluster.state = StateReading::Absent;
+            cluster.state = Observed::Known(StateNode::Absent);
         }
         match decide::decide(&self.command, &self.by, self.at, &cluster) {
             Decision::End(ending) => self.end(ending),

@@ -1,10 +1,10 @@
 //! Reads `/hosts` and treekeeper's state, and follows links.
 
 use treekeeper_core::exchange::{FollowLinks, ReadCluster};
+use treekeeper_core::model::Observed;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::cluster::{STATE_PATH, StateReading};
 use treekeeper_core::model::links::{KnownZnodes, LinkError};
-use treekeeper_core::model::printable;
 use treekeeper_core::model::{DataVersion, SecretPaths, Zxid};
 use treekeeper_core::operation::Depth;
 
@@ -22,7 +22,7 @@ pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterRead
         .await?;
     if let Some(fleet) = &mut reading.fleet {
         for host in &*session.listed_hosts {
-            fleet.roster.entry(printable(host).into_owned()).or_default();
+            fleet.add_listed(host);
         }
     }
     Ok(reading)
@@ -61,7 +61,7 @@ pub async fn decrypted_below(session: &Session, chroot: &str) -> Result<Option<S
         .await
     {
         Ok((data, _)) => Ok(match StateReading::new(&data, DataVersion(0), Zxid(0)) {
-            StateReading::Unreadable(_) => None,
+            Observed::Unreadable { .. } => None,
             state => Some(state.decrypted()),
         }),
         Err(ZkError::NoNode(_)) => Ok(Some(SecretPaths::default())),

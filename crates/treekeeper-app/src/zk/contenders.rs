@@ -7,7 +7,7 @@ use std::time::Instant;
 use treekeeper_core::exchange;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::printable;
+use treekeeper_core::model::{DataVersion, printable};
 use treekeeper_zookeeper::{Error, ErrorCode};
 
 use super::answer::stat_of;
@@ -111,12 +111,16 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
         match contender(session, candidate.queue, name).await? {
             None if sent => return Ok(CandidateRemoval::Removed),
             None => return Ok(CandidateRemoval::Gone),
-            Some(now) if now.czxid != candidate.czxid || now.data_version != candidate.data_version => {
+            Some(now) if now.stat != candidate.stat => {
                 return Ok(CandidateRemoval::Changed);
             }
             Some(_) => {}
         }
-        let request = session.client.delete(path, candidate.data_version);
+        let version = candidate
+            .stat
+            .known()
+            .map_or(DataVersion::ANY.0, |stat| stat.data_version);
+        let request = session.client.delete(path, version);
         match session.once("deleting", path, deadline, request).await? {
             Ok(()) => return Ok(CandidateRemoval::Removed),
             Err(Error::Server(ErrorCode::NoNode)) => {

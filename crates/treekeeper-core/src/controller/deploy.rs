@@ -1,15 +1,13 @@
 //! Syncs and rollbacks, with their gates before the write and their steps after it.
 
-use std::sync::Arc;
-
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::join;
 
 use super::connection::{ClusterClient, Connection};
 use super::operate::{finish, finish_forced, operate};
 use super::request::SyncRequest;
 use super::runtime::Runtime;
 use super::service::{Cancel, Run, Service, ServiceRules, Session, Task};
-use super::store::{ledger, pauses, status};
+use super::store::{records, status};
 use super::watch::Watch;
 use super::{admission, fleet_stop, turn};
 use crate::model::{Intent, Revision};
@@ -171,10 +169,12 @@ async fn verdicts<S: Service>(service: &S, session: &Session<S>, cancel: &Cancel
     } else {
         let stored = service
             .runtime()
-            .until_cancelled(cancel, ledger::stored(session))
+            .until_cancelled(cancel, records::read(session))
             .await;
         let standing = ClusterHealth {
-            ledger: Arc::new(stored.and_then(Result::ok).flatten().unwrap_or_default()),
+            ledger: stored
+                .and_then(|read| read.ok()?.ledger.known().ok()?.clone())
+                .unwrap_or_default(),
             ..ClusterHealth::default()
         };
         vec![Member {
@@ -199,18 +199,26 @@ async fn admit_by_cluster(
     let is_pull_request = mode == Mode::Plan && request.intent != Intent::Rollback && request.is_named();
     let knows_stage = rules.stage.is_some() || (rules.is_in_stage && mode != Mode::Apply);
     let may_lack_stage = !knows_stage && !is_pull_request;
-    let stored = OptionFuture::from(may_lack_stage.then(|| ledger::stored(session)));
-    let (held, stored) = join(pauses::held(session), stored).await;
-    let (held, pause_failure) = held?;
+    let records = records::read(session).await?;
+    let held = records.held_drift(session.time());
     // A changed ACL sends no event, so the daemon may have missed a pause since it last read the cluster.
-    if let Some(problem) = pause_failure.filter(|_| request.is_of_leader && mode == Mode::Apply) {
-        return Err(problem);
+    if let Some(fault) = records
+        .pauses
+        .fault()
+        .filter(|_| request.is_of_leader && mode == Mode::Apply)
+    {
+        return Err(fault.into());
     }
     // An operator's repair reverts all drift, as a requested heal does.
     request.held = Some(held)
         .filter(|_| request.intent != Intent::Repair)
         .unwrap_or_default();
-    if let Some(stored) = stored {
+    if may_lack_stage {
+        let stored = match records.ledger.known() {
+            Ok(ledger) => Ok(ledger.as_deref().cloned()),
+            Err(fault) if fault.is_denied() => Ok(None),
+            Err(fault) => Err(fault.into()),
+        };
         let served = rules.section.as_deref().filter(|_| rules.is_daemon);
         admission::without_stage(session, request, mode, (stored, served)).await?;
     }

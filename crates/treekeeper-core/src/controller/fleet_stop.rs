@@ -8,7 +8,7 @@ use super::connection::Connection;
 use super::membership::Membership;
 use super::runtime::Runtime;
 use super::service::{Cancel, Service};
-use super::store::pauses;
+use super::store::{pauses, records};
 use crate::action::{Action, ActionRequest};
 use crate::intervention::Ending;
 use crate::model::fleet_stop::FleetStop;
@@ -24,10 +24,10 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .. }: &Membership) {
     let mut others = promoter.facts().members;
     others.retain(|it| it.name != *name);
-    others.sort_by_key(|it| it.unreachable.is_none());
+    others.sort_by_key(|it| it.unavailable.is_none());
     let reads = others.iter().take(LOOKED_AT_MAX).map(async |other| {
         if let Ok(link) = service.connect_to(&other.name).await {
-            let read = promoter.read_pauses(&other.name, link.session());
+            let read = promoter.read_records(&other.name, link.session());
             service.runtime().within(ANSWER_MAX, read).await;
             link.close().await;
         }
@@ -47,7 +47,8 @@ pub(super) async fn apply<S: Service>(
     cancel: &Cancel<S>,
 ) -> Result<bool, Problem> {
     // An operator may have stopped and resumed the cluster since the facts were read.
-    let stored = pauses::pauses(link.session()).await?;
+    let records = records::read(link.session()).await?;
+    let stored = records.pauses.known()?;
     if !stop.is_after(stored.stops.iter().find(|it| it.names(cluster))) {
         return Ok(false);
     }

@@ -6,10 +6,11 @@ use std::time::Duration;
 use super::connection::ClusterClient;
 use super::promoter::Promoter;
 use super::runtime::Runtime;
+use super::service::ServiceRules;
 use super::source::Source;
-use super::store::pauses;
+use super::store::status;
 use crate::model::Revision;
-use crate::model::pauses::Pauses;
+use crate::observation::ClusterObservation;
 use crate::promotion::{Facts, StageRecord};
 use crate::report::problem::Problem;
 
@@ -36,15 +37,17 @@ impl Membership {
         })
     }
 
-    /// Reads a cluster's pauses as [`pauses::stored`] does, and shares its stops with its fleet, if it has one.
-    pub(super) async fn pauses(
+    /// Observes a cluster, and shares its stops with its fleet, if it has one.
+    pub(super) async fn observe(
         membership: Option<&Membership>,
         session: &impl ClusterClient,
-    ) -> Result<Result<Pauses, Problem>, Problem> {
-        match membership {
-            Some(it) => it.promoter.read_pauses(&it.name, session).await,
-            None => pauses::stored(session).await,
-        }
+        rules: &ServiceRules,
+    ) -> Result<ClusterObservation, Problem> {
+        let Some(Membership { name, promoter, .. }) = membership else {
+            return status::observe(session, rules).await;
+        };
+        let records = promoter.read_records(name, session).await?;
+        status::observe_with(session, rules, records).await
     }
 
     /// Returns the facts of the fleet, after fetching if the tip of the branch is unknown.

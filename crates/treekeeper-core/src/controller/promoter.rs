@@ -9,12 +9,13 @@ use std::time::Duration;
 use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
-use super::store::pauses;
-use crate::model::Revision;
-use crate::model::pauses::Pauses;
+use super::store::records;
+use crate::model::{Observed, Revision};
+use crate::observation::Records;
 use crate::operation::Timestamp;
 use crate::promotion::{
     Backlog, Branch, ClusterDecision, ClusterHealth, Facts, Member, Stage, StageEvents, StageView,
+    Unavailable,
 };
 use crate::reconciler::Moment;
 use crate::report::problem::Problem;
@@ -134,30 +135,29 @@ impl Promoter {
         !self.state.get().unread.is_empty()
     }
 
-    /// Records the state of a cluster, or the reason why it cannot be read; `is_online` means that only a record is at fault.
-    pub(super) fn report(&self, name: &str, standing: Result<ClusterHealth, String>, is_online: bool) {
+    /// Records the state of a cluster, or the reason why it is unreachable.
+    pub(super) fn report(&self, name: &str, health: Result<Observed<ClusterHealth>, String>) {
         self.state.modify_if(|state| {
             let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) else {
                 return false;
             };
             let before = member.clone();
-            member.has_unreadable_record = is_online && standing.is_err();
-            match standing {
-                Ok(standing) => (member.standing, member.unreachable) = (standing, None),
-                Err(why) => member.unreachable = Some(why),
+            match health {
+                Ok(health) => member.note_health(&health),
+                Err(why) => member.unavailable = Some(Unavailable::Unreachable(why)),
             }
             state.unread.remove(name) || *member != before
         });
     }
 
-    /// Reads a cluster's pauses as [`pauses::stored`] does, and records its stops unless a later read has finished.
-    pub(super) async fn read_pauses(
+    /// Reads a cluster's records, and notes its stops unless a later read has finished.
+    pub(super) async fn read_records(
         &self,
         name: &str,
         session: &impl ClusterClient,
-    ) -> Result<Result<Pauses, Problem>, Problem> {
+    ) -> Result<Records, Problem> {
         let began = session.runtime().now();
-        let read = pauses::stored(session).await?;
+        let read = records::read(session).await?;
         self.state.modify_if(|state| {
             let newest = state.stops_read.entry(name.to_owned()).or_insert(began);
             let member = state.facts.members.iter_mut().find(|it| it.name == name);
@@ -166,7 +166,7 @@ impl Promoter {
             };
             *newest = began;
             let before = member.stops.clone();
-            pauses::note_stops(&mut member.stops, &read);
+            member.note_stops(&read.pauses);
             member.stops != before
         });
         Ok(read)

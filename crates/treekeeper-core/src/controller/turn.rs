@@ -11,7 +11,7 @@ use super::admission;
 use super::connection::{ClusterClient, Connection};
 use super::request::SyncRequest;
 use super::service::{Service, Session};
-use super::store::ledger;
+use super::store::{ledger, records};
 use crate::model::Revision;
 use crate::promotion::{Facts, Ledger, Member, StageRecord, SyncTarget, Turn, Wait};
 
@@ -37,7 +37,7 @@ pub async fn claim<S: Service>(
     let witnesses: Vec<Member> = facts.witnesses(&member).into_iter().cloned().collect();
     // With two witnesses one is enough: requiring both would tolerate no outage.
     let needed = witnesses.len().div_ceil(2);
-    let (reachable, others): (Vec<_>, Vec<_>) = witnesses.iter().partition(|it| it.unreachable.is_none());
+    let (reachable, others): (Vec<_>, Vec<_>) = witnesses.iter().partition(|it| it.unavailable.is_none());
     let mut links = Vec::new();
     for group in [reachable, others] {
         if links.len() < needed {
@@ -46,9 +46,9 @@ pub async fn claim<S: Service>(
         }
     }
     let read = join_all(links.into_iter().map(async |(name, link)| {
-        let stored = ledger::stored(link.session()).await;
+        let stored = records::read(link.session()).await;
         link.close().await;
-        Some((name, stored.ok()??.turns))
+        Some((name, stored.ok()?.ledger.known().ok()?.as_ref()?.turns.clone()))
     }));
     let mut confirmed = 0;
     for (name, turns) in read.await.into_iter().flatten() {

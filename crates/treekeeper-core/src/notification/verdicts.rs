@@ -19,7 +19,7 @@ pub(super) struct VerdictEvent<'a> {
 
 /// Returns all events of a cluster's verdicts, oldest first; `None` if it has none or they cannot be read.
 pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
-    let Some(ledger) = report.reading.as_ref().and_then(|it| it.ledger.as_ref()) else {
+    let Some(ledger) = report.reading.as_ref().and_then(|it| it.ledger()) else {
         return report.verdict.as_ref().map(of_verdict);
     };
     let own = ledger.stage.as_ref().map(|it| &it.cluster);

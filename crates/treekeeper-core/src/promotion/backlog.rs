@@ -148,7 +148,7 @@ impl Facts {
             .members
             .iter()
             .filter(|it| (it.stage, it.audience) == (member.stage, member.audience));
-        let first = alike.find(|it| it.unreachable.is_none());
+        let first = alike.find(|it| it.unavailable.is_none());
         first.is_some_and(|first| first.name == member.name)
     }
 }

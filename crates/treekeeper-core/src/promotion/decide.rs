@@ -240,7 +240,7 @@ impl<'a> StageEvaluator<'a> {
         let is_new = |member: &&Member| member.standing.ledger.baseline.as_ref() != Some(commit);
         let is_stuck = |member: &Member| {
             let is_lasting = |wait| !matches!(wait, Wait::Stopped { .. } | Wait::Comparison { .. });
-            member.unreachable.is_none()
+            member.unavailable.is_none()
                 && self.needs(member, commit)
                 && self.gate(member, commit).is_some_and(is_lasting)
         };
@@ -374,7 +374,7 @@ impl<'a> StageEvaluator<'a> {
         // The commit had passed when it was approved, but a full ledger may have dropped that verdict since.
         let has_dropped_it = |member: &Member| {
             let is_full = member.standing.ledger.verdicts.len() >= VERDICTS_MAX;
-            is_approved && is_full && member.unreachable.is_none() && member.verdict(commit).is_none()
+            is_approved && is_full && member.unavailable.is_none() && member.verdict(commit).is_none()
         };
         let before = self.index.checked_sub(1)?;
         let has_passed = self
@@ -433,7 +433,7 @@ impl<'a> StageEvaluator<'a> {
         };
         let mut queue: Vec<&Member> = others.into_iter().filter(is_ready).collect();
         queue.sort_by_key(|member| {
-            let is_hindered = member.unreachable.is_some() || member.standing.trouble.is_some();
+            let is_hindered = member.unavailable.is_some() || member.standing.trouble.is_some();
             (
                 member.standing.applying.is_none(),
                 first != Some(&member.name),

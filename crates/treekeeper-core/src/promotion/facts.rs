@@ -12,7 +12,8 @@ use super::ledger::{Ledger, Verdict, VerdictState};
 use crate::gate::{self, HostRules};
 use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
-use crate::model::{ClusterVersion, Revision};
+use crate::model::pauses::Pauses;
+use crate::model::{ClusterVersion, Observed, Revision};
 
 /// The known state of a fleet: its stages, its clusters and the branch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,15 +48,25 @@ pub struct Member {
     pub stage: Option<usize>,
     /// The cluster's state as last read; empty if it was never read.
     pub standing: ClusterHealth,
-    /// Why the cluster cannot be read now; safe to print.
-    pub unreachable: Option<String>,
-    /// Whether that reason is a denied or damaged record, so that other znodes may be readable.
-    pub has_unreadable_record: bool,
-    pub stops: StoredStops,
+    /// Why that state may be outdated or incomplete.
+    pub unavailable: Option<Unavailable>,
+    /// The stops that the cluster stores; `None` if no server of it has answered yet.
+    pub stops: Option<Observed<Arc<[FleetStop]>>>,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
     /// A number shared by the clusters that notify the same recipients.
     pub audience: usize,
+}
+
+/// The reason why a cluster cannot be read now; `Display` is safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unavailable {
+    /// No server answers.
+    #[error("{0}")]
+    Unreachable(String),
+    /// A record is denied or damaged, but other znodes may be readable.
+    #[error("{0}")]
+    Unreadable(String),
 }
 
 /// The state of one cluster, as far as it affects promotion.
@@ -77,19 +88,24 @@ pub enum ClusterBlocker {
     Blocked,
     Pinned,
     Paused,
-    /// The hosts, the roster or the pauses cannot be read.
+    /// A host or a record cannot be read.
     Unknown,
     Converging,
 }
 
 impl ClusterHealth {
     /// Returns the state of a cluster. The ledger must already be up to date with this reading.
-    pub fn of(cluster: &ClusterReading, ledger: Ledger, rules: &HostRules, now: Timestamp) -> ClusterHealth {
+    pub fn of(
+        cluster: &ClusterReading,
+        ledger: Arc<Ledger>,
+        rules: &HostRules,
+        now: Timestamp,
+    ) -> ClusterHealth {
         let applying = cluster.state.state().and_then(|state| state.to.clone());
         let stop = gate::stopped(cluster, &gate::Policy::default(), None);
         let is_deployed = applying.is_none() && ledger.current.is_some();
         let is_paused = cluster.version() == Ok(ClusterVersion::Paused);
-        let lag = match cluster.hosts_unknown() {
+        let lag = match cluster.host_fault_summary() {
             _ if !is_deployed => None,
             Some(why) => Some((ClusterBlocker::Unknown, why)),
             None if is_paused || gate::has_converged(cluster, rules, now) => None,
@@ -107,7 +123,7 @@ impl ClusterHealth {
             _ => lag.clone(),
         };
         ClusterHealth {
-            ledger: Arc::new(ledger),
+            ledger,
             applying,
             trouble,
             lag,
@@ -115,31 +131,44 @@ impl ClusterHealth {
     }
 
     /// Adds a blocker that the reading does not show. Only the most serious blocker is kept.
-    pub fn add_blocker(&mut self, trouble: Option<(ClusterBlocker, String)>) {
-        self.trouble = self.trouble.take().into_iter().chain(trouble).min();
-    }
-}
-
-/// The stops that one cluster stores.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StoredStops {
-    /// The stops as last read.
-    pub(super) known: Arc<[FleetStop]>,
-    /// Why there may be others: the pauses are denied or damaged. Safe to print.
-    pub(super) failure: Option<String>,
-}
-
-impl StoredStops {
-    /// Records the stops that were read, or why the server's answer does not show them.
-    pub fn note(&mut self, read: Result<&[FleetStop], &str>) {
-        match read {
-            Ok(stops) => (self.known, self.failure) = (stops.into(), None),
-            Err(why) => self.failure = Some(why.to_owned()),
-        }
+    pub fn add_blocker(&mut self, blocker: ClusterBlocker, why: &str) {
+        self.trouble = self
+            .trouble
+            .take()
+            .into_iter()
+            .chain([(blocker, why.to_owned())])
+            .min();
     }
 }
 
 impl Member {
+    /// Records the state that was observed.
+    pub fn note_health(&mut self, health: &Observed<ClusterHealth>) {
+        self.unavailable = health
+            .fault()
+            .map(|fault| Unavailable::Unreadable(fault.to_string()));
+        if let Some(health) = health.partial() {
+            self.standing = health.clone();
+        }
+    }
+
+    /// Records the stops in the cluster's pauses. The known stops still apply while the pauses are unreadable.
+    pub fn note_stops(&mut self, pauses: &Observed<Pauses>) {
+        let mut stops = pauses.map(|pauses| Arc::from(&pauses.stops[..]));
+        if let Some(earlier) = &self.stops {
+            stops.remember(earlier);
+        }
+        self.stops = Some(stops);
+    }
+
+    /// Returns the stops that the cluster is known to store.
+    pub(super) fn known_stops(&self) -> &[FleetStop] {
+        self.stops
+            .as_ref()
+            .and_then(Observed::partial)
+            .map_or(&[], |stops| stops)
+    }
+
     /// Returns the cluster's current commit.
     pub fn current(&self) -> Option<&Revision> {
         self.standing.ledger.current.as_ref()
@@ -152,7 +181,7 @@ impl Member {
 
     /// Returns whether the cluster is reachable and the commit has passed there.
     pub fn has_passed(&self, commit: &Revision) -> bool {
-        self.unreachable.is_none()
+        self.unavailable.is_none()
             && self
                 .verdict(commit)
                 .is_some_and(|it| it.state == VerdictState::Passed)

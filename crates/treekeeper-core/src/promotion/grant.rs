@@ -179,7 +179,7 @@ impl Facts {
 
     /// Returns whether every reachable cluster of a stage had a commit that has failed nowhere, and one has left it.
     pub fn can_roll_back(&self, stage: usize, commit: &Revision) -> bool {
-        let reachable = || self.members_of(stage).filter(|it| it.unreachable.is_none());
+        let reachable = || self.members_of(stage).filter(|it| it.unavailable.is_none());
         let has_left = |it: &Member| {
             it.current()
                 .is_some_and(|it| self.branch.is_newer(it, Some(commit)))

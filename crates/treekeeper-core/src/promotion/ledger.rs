@@ -281,14 +281,6 @@ impl Verdict {
 }
 
 impl Ledger {
-    /// Parses the data of [`LEDGER_PATH`].
-    ///
-    /// # Errors
-    /// Returns a printable message if the data is not a ledger.
-    pub fn read(data: &[u8]) -> Result<Ledger, String> {
-        serde_json::from_slice(data).map_err(|error| printable(&error.to_string()).into_owned())
-    }
-
     /// Returns the data to store.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("a ledger is plain JSON"))
@@ -340,6 +332,10 @@ impl Ledger {
 
     /// Returns the commit that [`Ledger::follow`] would record, if the cluster has changed to another one.
     pub fn unrecorded(&self, cluster: &ClusterReading) -> Option<Revision> {
+        // `/hosts` alone can name an older commit with the same tree, which would look like a rollback.
+        if cluster.state.fault().is_some() {
+            return None;
+        }
         let commit = match cluster.pin() {
             // An interrupted rollback already rejects the commit that it leaves.
             Some(pin) if cluster.state.is_applying() => Some(pin.commit.clone()),

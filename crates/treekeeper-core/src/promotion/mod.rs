@@ -28,7 +28,7 @@ pub use branch::Branch;
 pub use calendar::{Calendar, Freeze, Window};
 pub use checks::CheckRun;
 pub use decide::{ClusterDecision, Decision, StageEvents, SyncTarget};
-pub use facts::{ClusterBlocker, ClusterHealth, Facts, Member, Stage, StoredStops};
+pub use facts::{ClusterBlocker, ClusterHealth, Facts, Member, Stage, Unavailable};
 pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
 pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
 pub use records::{Cause, Rejection, Turn, short_digest};

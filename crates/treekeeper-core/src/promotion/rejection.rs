@@ -125,7 +125,7 @@ impl Facts {
 
     /// Returns whether a cluster is unreachable or unknown, so that its rejections are known only from copies.
     fn is_away(&self, cluster: &str) -> bool {
-        self.member(cluster).is_none_or(|it| it.unreachable.is_some())
+        self.member(cluster).is_none_or(|it| it.unavailable.is_some())
     }
 
     /// Returns the rejections that a cluster should store: the rejections in the rest of its stage, and a revert of its
@@ -136,7 +136,7 @@ impl Facts {
         };
         let others = self
             .members_of(stage)
-            .filter(|it| it.name != member.name && it.unreachable.is_none());
+            .filter(|it| it.name != member.name && it.unavailable.is_none());
         let current = others.flat_map(|other| {
             let verdicts = other.standing.ledger.verdicts.iter();
             verdicts

@@ -10,8 +10,8 @@ use crate::model::fleet_stop::FleetStop;
 impl Facts {
     /// Returns the stop that other clusters store for this cluster, if it has not been applied yet.
     pub fn stop_due(&self, member: &Member) -> Option<&FleetStop> {
-        let own = member.stops.known.iter().find(|it| it.names(&member.name));
-        let all = self.members.iter().flat_map(|it| it.stops.known.iter());
+        let own = member.known_stops().iter().find(|it| it.names(&member.name));
+        let all = self.members.iter().flat_map(|it| it.known_stops().iter());
         let news = all.filter(|it| it.is_after(own) && it.names(&member.name));
         news.max_by_key(|it| (it.at, !it.is_lifted))
             .filter(|it| !it.is_lifted)
@@ -22,7 +22,7 @@ impl Facts {
         let mut others = self.members.iter().filter(|it| it.name != member.name);
         others.find_map(|it| {
             Some(Wait::UnreadStops {
-                why: it.stops.failure.clone()?,
+                why: it.stops.as_ref()?.fault()?.to_string(),
                 cluster: it.name.clone(),
             })
         })

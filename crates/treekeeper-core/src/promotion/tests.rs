@@ -9,8 +9,8 @@ use jiff::civil::{Weekday, time};
 use jiff::tz::{TimeZone, offset};
 
 use super::*;
-use crate::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateReading};
-use crate::model::{DataVersion, Revision};
+use crate::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
+use crate::model::{DataVersion, Observed, Revision};
 
 const RULES: WatchRules = WatchRules {
     every: Duration::from_secs(10),
@@ -39,8 +39,8 @@ fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
         at: String::new(),
     });
     ClusterReading {
-        state: StateReading::Present(Box::new(state), DataVersion(0)),
-        ..ClusterReading::default()
+        state: Observed::Known(StateNode::Present(Box::new(state), DataVersion(0))),
+        ..ClusterReading::never_synced()
     }
 }
 
@@ -79,15 +79,14 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         ..Stage::default()
     };
     let member = |stage: usize, (index, story): (usize, &&str)| Member {
-        has_unreadable_record: false,
-        stops: StoredStops::default(),
+        stops: None,
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
         stage: Some(stage),
         standing: ClusterHealth {
             ledger: Arc::new(ledger(story)),
             ..ClusterHealth::default()
         },
-        unreachable: None,
+        unavailable: None,
         audience: 0,
         trees: Arc::new(
             ('1'..=tip)
@@ -153,7 +152,7 @@ fn a_force_push_does_not_take_a_stage_back_unless_the_branch_went_back() {
 #[test]
 fn an_unreachable_cluster_has_not_passed() {
     let mut facts = fleet('2', &["1+ 2+", "1+ 2+"], &["1+"]);
-    facts.members[1].unreachable = Some("down".to_owned());
+    facts.members[1].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
     assert_eq!(aims(&facts, 0), "");
 }
 
@@ -255,7 +254,7 @@ fn max_parallel_counts_busy_clusters_and_skips_those_that_are_down() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+", "1+ 2", "1+ 2+"]);
     prod(&mut facts).max_parallel = Some(2);
     assert!(aims(&facts, 0).starts_with("prod-1: 2; prod-2: 2, but the stage deploys to 2"));
-    facts.members[1].unreachable = Some("down".to_owned());
+    facts.members[1].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
     assert!(aims(&facts, 0).ends_with("; prod-2: 2"));
 }
 
@@ -370,7 +369,7 @@ fn a_full_ledger_keeps_the_last_pass() {
     let mut ledger = ledger("1+");
     for number in 0..300 {
         let mut next = reading('2', '2', false);
-        if let StateReading::Present(state, _) = &mut next.state {
+        if let Observed::Known(StateNode::Present(state, _)) = &mut next.state {
             state.commit = Revision::parse(&format!("{number:040x}"));
         }
         ledger.follow(&next, false, at(0));
@@ -379,7 +378,10 @@ fn a_full_ledger_keeps_the_last_pass() {
         (ledger.verdicts.len(), ledger.last_good()),
         (100, Some(&commit('1')))
     );
-    assert_eq!(Ledger::read(&ledger.to_bytes()), Ok(ledger));
+    assert_eq!(
+        serde_json::from_slice::<Ledger>(&ledger.to_bytes()).unwrap(),
+        ledger
+    );
 }
 
 mod failing_closed;

@@ -177,7 +177,7 @@ impl Facts {
     }
 
     fn failed_in<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
-        let copies = member.stage.filter(|_| member.unreachable.is_some());
+        let copies = member.stage.filter(|_| member.unavailable.is_some());
         let copies = copies.into_iter().flat_map(|stage| self.copies(stage));
         let copies = copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed);
         let all = member

@@ -123,7 +123,7 @@ impl HostsState {
             host.error.is_some()
                 && (is_stopped || host.modified_ms > node.modified_ms)
                 && !matches!(host.state.as_deref(), Some("deploying" | "waiting"))
-                && !host.version.as_ref().is_some_and(|version| version.is(&commit))
+                && !host.known_version().is_some_and(|version| version.is(&commit))
                 && rules.waits_for(host, cluster)
         };
         let failed = cluster.hosts.iter().filter(has_failed);
@@ -137,13 +137,15 @@ impl HostsState {
         match failed.collect::<Vec<_>>() {
             _ if cluster.state.is_applying() => HostsState::Converging,
             failed if !failed.is_empty() => HostsState::Failed(listed(&failed, 1)),
+            // The state may hold a pin, or an incomplete sync.
+            _ if let Some(fault) = cluster.state.fault() => HostsState::Unknown(fault.to_string()),
             _ if gate::has_converged(cluster, rules, now)
                 && !rules.has_unfinished_deploy(cluster, &commit) =>
             {
                 HostsState::Converged
             }
             _ => cluster
-                .hosts_unknown()
+                .host_fault_summary()
                 .map_or(HostsState::Converging, HostsState::Unknown),
         }
     }

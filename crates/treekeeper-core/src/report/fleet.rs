@@ -13,7 +13,9 @@ use super::hint::Invocation;
 use super::status::{ClusterStatus, Health, HealthReason, SyncReason, SyncStatus};
 use crate::code::Code;
 use crate::model::{Revision, listed, printable};
-use crate::promotion::{ClusterBlocker, Decision, Facts, Member, StageView, SyncTarget, VerdictState, Wait};
+use crate::promotion::{
+    ClusterBlocker, Decision, Facts, Member, StageView, SyncTarget, Unavailable, VerdictState, Wait,
+};
 
 /// The most clusters that a headline names.
 const NAMED_MAX: usize = 3;
@@ -317,16 +319,18 @@ impl ClusterReport {
             .drift
             .is_found()
             .then(|| format!("the tree has drifted: {}", status.drift.counted()));
-        // A cluster with a denied record is unreachable only for promotion.
-        let partial = status
-            .reading
-            .as_ref()
-            .filter(|_| health.reason == Some(HealthReason::NoVerdict));
-        let unreachable = member.unreachable.clone().filter(|_| partial.is_none());
-        let commit = member.current().cloned().or_else(|| partial?.reading().current());
+        let unavailable = member.unavailable.clone().map(|cause| match cause {
+            Unavailable::Unreachable(why) => (Is::Unreachable, why),
+            Unavailable::Unreadable(why) => (Is::Unknown, why),
+        });
+        // Without its ledger, only the status knows a cluster's commit.
+        let commit = match (&member.unavailable, &status.reading) {
+            (Some(Unavailable::Unreadable(_)), Some(reading)) => reading.reading().current(),
+            _ => member.current().cloned(),
+        };
         let all = [
             ungated(member).map(|why| (Is::Ungated, why)),
-            unreachable.map(|why| (Is::Unreachable, why)),
+            unavailable,
             of_standing,
             rejection_warning.map(|why| (Is::Suspect, why)),
             next,

@@ -1,6 +1,6 @@
 //! The report of `hosts`: the online and missing hosts of a cluster, and the progress of a rollout.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -9,7 +9,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use super::counted;
 use crate::convergence::rollout::{self, RolloutCondition};
-use crate::model::cluster::{ClusterReading, Host, RosterEntry};
+use crate::model::cluster::{ClusterReading, Fleet, Host, RosterEntry};
 use crate::model::{ClusterVersion, listed, printable, utc};
 
 /// The most names in one sentence.
@@ -112,7 +112,7 @@ impl HostState {
         let wanted = cluster.version();
         match (&wanted, host.state.as_deref()) {
             _ if host.error.is_some() => HostState::Failed,
-            _ if host.is_unread => HostState::Unknown,
+            _ if host.version.fault().is_some() => HostState::Unknown,
             (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
             (Ok(wanted), _) if host.runs(wanted) => HostState::Converged,
             (_, Some("waiting")) => HostState::Waiting,
@@ -125,12 +125,11 @@ impl HostState {
 impl HostsReport {
     /// Returns the report of a cluster that was read together with its roster.
     pub fn of(cluster: &ClusterReading) -> HostsReport {
-        let nothing = BTreeMap::new();
-        let roster = cluster.fleet.as_ref().map_or(&nothing, |fleet| &fleet.roster);
+        let entry = |name: &str| cluster.fleet.as_ref()?.entry(name);
         let there = cluster
             .hosts
             .iter()
-            .map(|host| HostRow::of(host, roster.get(&host.name), cluster));
+            .map(|host| HostRow::of(host, entry(&host.name), cluster));
         let mut hosts: Vec<HostRow> = there.chain(gone(cluster)).collect();
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         HostsReport {
@@ -138,7 +137,7 @@ impl HostsReport {
             rollout: RolloutReport::of(cluster),
             skipped_canaries: skipped_canaries(cluster),
             hosts,
-            hosts_unknown: cluster.hosts_unknown(),
+            hosts_unknown: cluster.host_fault_summary(),
         }
     }
 
@@ -214,7 +213,7 @@ impl HostRow {
         let state = HostState::of(host, cluster);
         HostRow {
             role: host.role.clone(),
-            version: host.version.as_ref().map(ToString::to_string),
+            version: host.known_version().map(ToString::to_string),
             error: host.truncated_error(),
             repair_error: host.truncated_repair_error(),
             ..HostRow::remembered(&host.name, known, state)
@@ -300,7 +299,7 @@ pub fn skipped_text(canaries: &[String]) -> Option<String> {
 
 /// Returns the hosts in the roster that are offline and not drained, sorted by name.
 pub fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
-    let entry = |name: &str| cluster.fleet.as_ref()?.roster.get(name);
+    let entry = |name: &str| cluster.fleet.as_ref()?.entry(name);
     let report = |host: HostRow| MissingReport {
         deploying: entry(&host.name).and_then(|it| it.unfinished_commit().map(str::to_owned)),
         absence: host.absence,
@@ -318,7 +317,7 @@ pub(super) fn has_vanished(missing: &[MissingReport], version: Option<&String>) 
 /// Returns the hosts in the roster that are offline.
 fn gone(cluster: &ClusterReading) -> Vec<HostRow> {
     let there: BTreeSet<&str> = cluster.hosts.iter().map(|host| host.name.as_str()).collect();
-    let roster = cluster.fleet.iter().flat_map(|fleet| &fleet.roster);
+    let roster = cluster.fleet.iter().flat_map(Fleet::entries);
     roster
         .filter(|(name, _)| !there.contains(name.as_str()))
         .map(|(name, known)| HostRow {
@@ -332,15 +331,14 @@ impl RolloutReport {
     /// Returns the progress of the rollout; `None` if all hosts deploy the version at once, if they already run it, or
     /// if that is unknown.
     pub fn of(cluster: &ClusterReading) -> Option<RolloutReport> {
-        let (rollout, canaries) = rollout::current(cluster).filter(|_| cluster.denied_hosts.is_empty())?;
-        let has_it =
-            |version: &Option<ClusterVersion>| version.as_ref().is_some_and(|version| rollout.is_of(version));
+        let (rollout, canaries) = rollout::current(cluster).filter(|_| cluster.host_faults().is_empty())?;
+        let has_it = |host: &Host| host.known_version().is_some_and(|version| rollout.is_of(version));
         let (pending, opens) = match rollout::awaited(rollout, &canaries) {
             RolloutCondition::Canaries(pending) => (pending, None),
             RolloutCondition::Until(at) => (Vec::new(), Timestamp::from_millisecond(at).ok()),
         };
         let pending: Vec<String> = pending.iter().map(|name| printable(name).into_owned()).collect();
-        let lacks_it = |host: &&Host| !has_it(&host.version) && !pending.contains(&host.name);
+        let lacks_it = |host: &&Host| !has_it(host) && !pending.contains(&host.name);
         let left = cluster.hosts.iter().filter(lacks_it).count();
         let is_there = |name: &String| cluster.hosts.iter().any(|host| host.name == *name);
         let is_over = if pending.is_empty() {

@@ -234,7 +234,7 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
         Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused) => return Vec::new(),
         Ok(expected) => expected,
     };
-    if let Some(why) = cluster.hosts_unknown() {
+    if let Some(why) = cluster.host_fault_summary() {
         return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
     }
     let is_behind = |host: &&Host| !host.runs(&expected);
@@ -257,9 +257,10 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
 }
 
 fn behind_line(host: &Host) -> String {
-    let version = match &host.version {
-        Some(version) => format!("at {}", version.short()),
-        None => "without a version".to_owned(),
+    let version = match host.version.known() {
+        Ok(Some(version)) => format!("at {}", version.short()),
+        Ok(None) => "without a version".to_owned(),
+        Err(fault) => format!("with an unknown version ({fault})"),
     };
     let error = host.truncated_error().map(|error| format!(", reports: {error}"));
     format!("  host {} {version}{}", host.name, error.unwrap_or_default())

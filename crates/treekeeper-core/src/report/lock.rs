@@ -105,10 +105,10 @@ impl CandidateReport {
             lock: contender.queue.into_str(),
             node: contender.path.clone(),
             data: contender.data.clone(),
-            session: contender.session.map(|session| format!("0x{session:x}")),
-            ephemeral: contender.session.is_some(),
-            created_ms: contender.created_ms,
-            unread: contender.is_hidden,
+            session: contender.session().map(|session| format!("0x{session:x}")),
+            ephemeral: contender.session().is_some(),
+            created_ms: contender.stat.known().map_or(0, |stat| stat.created_ms),
+            unread: contender.stat.fault().is_some(),
         }
     }
 
@@ -155,7 +155,7 @@ impl LockReport {
             candidate: CandidateReport::of(contender),
             role: role(contender, contenders),
             address: contender
-                .session
+                .session()
                 .and_then(|session| addresses.get(&session).cloned()),
         };
         let is_taken = |contender: &&Contender| Queue::of(lock).contains(&contender.queue);

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::follow_up::{FollowUps, StepFailure};
-use crate::model::{Revision, utc};
+use crate::model::{RecordFault, Revision, utc};
 
 /// The owed and failed steps of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -20,18 +20,15 @@ pub struct FollowUpReport {
 impl FollowUpReport {
     /// Returns the report of a cluster that has the commit `current`.
     pub fn of(stored: &FollowUps, current: Option<&Revision>) -> FollowUpReport {
-        let owed = stored.due(current);
-        let is_tried = stored.owed.as_ref().is_none_or(|it| it.attempt.is_some());
+        // The health names a denied record, which need not hold a step that is due.
+        let is_denied = stored.owed.fault().is_some_and(RecordFault::is_denied);
+        let owed = if is_denied { None } else { stored.due(current) };
+        let is_tried = stored.known_owed().is_none_or(|it| it.attempt.is_some());
+        let failures = stored.log.partial().into_iter().flat_map(|log| &log.failures);
         FollowUpReport {
             is_delayed: owed.is_some() && is_tried,
             owed,
-            failures: stored
-                .log
-                .failures
-                .iter()
-                .filter(|it| it.is_open)
-                .cloned()
-                .collect(),
+            failures: failures.filter(|it| it.is_open).cloned().collect(),
         }
     }
 

@@ -4,8 +4,13 @@ use std::error::Error;
 use std::fmt;
 
 use crate::code::Code;
+use crate::model::RecordFault;
+use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
+use crate::model::pauses::PAUSES_PATH;
 use crate::model::remedy::Remedy;
 use crate::operation::Failure;
+use crate::promotion::LEDGER_PATH;
+use crate::reconciler::HEALS_PATH;
 use crate::report::conclusion::Conclusion;
 use crate::report::exit::Exit;
 use crate::report::line::{Word, of_failure};
@@ -230,5 +235,34 @@ impl From<Failure> for Problem {
             kind: Kind::Error,
             failure,
         }
+    }
+}
+
+impl From<&RecordFault> for Problem {
+    fn from(fault: &RecordFault) -> Problem {
+        if fault.is_denied() {
+            return Problem::new(Kind::Denied, fault.to_string())
+                .with_code(Code::DENIED)
+                .with_hint("grant read permission to treekeeper's identity");
+        }
+
+        let hint = match fault.path().as_str() {
+            LEDGER_PATH => {
+                format!("delete {LEDGER_PATH}; the cluster then forgets its verdicts and approvals")
+            }
+            PAUSES_PATH => format!(
+                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that ends \
+                 every pause, so first commit any hotfix"
+            ),
+            HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
+            FAILURES_PATH => format!("delete {FAILURES_PATH}; the cluster then forgets its failed reloads"),
+            path if path.starts_with(OWED_PREFIX) => {
+                "use the release that wrote it, or run `treekeeper sync --drop-reload`".to_owned()
+            }
+            _ => "restart the agent of that host, or delete the znode".to_owned(),
+        };
+        Problem::error(fault.to_string())
+            .with_code(Code::SERVER_REFUSED)
+            .with_hint(hint)
     }
 }

@@ -12,7 +12,7 @@ use super::{Line, Word, counted};
 use crate::code::Code;
 use crate::model::{Revision, printable};
 use crate::promotion::{
-    Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Verdict, VerdictState, Wait,
+    Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,
 };
 
 /// The progress of one commit through the stages.
@@ -265,22 +265,24 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
             .sentence()
             .replacen(&format!("{:.12}", verdict.commit), "it", 1)
     };
-    match (verdict.state, &member.unreachable, &member.standing.trouble) {
+    match (verdict.state, &member.unavailable, &member.standing.trouble) {
+        // The commit may have been rolled back since the record was last read.
+        (VerdictState::Passed, Some(cause @ Unavailable::Unreadable(_)), _) => of_unavailable(cause),
         (VerdictState::Passed, ..) => (CommitState::Passed, String::new()),
         (VerdictState::Failed, ..) => (CommitState::Failed, sentence()),
         (VerdictState::RolledBack, ..) => (CommitState::Rejected, sentence()),
         (VerdictState::Superseded, ..) => (CommitState::Superseded, sentence()),
-        (_, Some(why), _) => (unread(member), why.clone()),
+        (_, Some(cause), _) => of_unavailable(cause),
+        (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
         _ => of_lag(member.standing.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
     }
 }
 
-fn unread(member: &Member) -> CommitState {
-    if member.has_unreadable_record {
-        CommitState::Unknown
-    } else {
-        CommitState::Unreachable
+fn of_unavailable(cause: &Unavailable) -> (CommitState, String) {
+    match cause {
+        Unavailable::Unreachable(why) => (CommitState::Unreachable, why.clone()),
+        Unavailable::Unreadable(why) => (CommitState::Unknown, why.clone()),
     }
 }
 
@@ -310,10 +312,10 @@ fn without_verdict(
     let is_unknown = match wait {
         Some(Wait::Rejected(_) | Wait::Stopped { .. }) => false,
         Some(Wait::OtherCommit { .. } | Wait::Outdated { .. }) if member.current().is_none() => true,
-        _ => member.has_unreadable_record,
+        _ => matches!(member.unavailable, Some(Unavailable::Unreadable(_))),
     };
-    if let Some(why) = member.unreachable.as_ref().filter(|_| is_unknown) {
-        return (unread(member), why.clone());
+    if is_unknown && let Some(cause) = &member.unavailable {
+        return of_unavailable(cause);
     }
     match (wait, member.current().filter(is_newer)) {
         (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
@@ -330,15 +332,15 @@ fn without_verdict(
         (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
         _ => {}
     }
-    match (&member.unreachable, &member.standing.trouble, wait) {
-        (_, Some((ClusterBlocker::Stopped, why)), _) if member.unreachable.is_none() => {
+    match (&member.unavailable, &member.standing.trouble, wait) {
+        (_, Some((ClusterBlocker::Stopped, why)), _) if member.unavailable.is_none() => {
             (CommitState::Stopped, why.clone())
         }
         (None, None | Some((ClusterBlocker::Converging, _)), _) if facts.stop_due(member).is_some() => {
             (CommitState::Stopped, STOP_DUE.to_owned())
         }
         (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
-        (Some(why), ..) => (unread(member), why.clone()),
+        (Some(cause), ..) => of_unavailable(cause),
         (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
         _ => (CommitState::Deploying, "its sync is due".to_owned()),
     }

@@ -6,8 +6,8 @@ use super::exit::Exit;
 use super::hosts::HostState;
 use super::recovery::{FailedDeployReport, HoldReport};
 use super::status::{Health, HealthReason};
-use crate::model::cluster::{ClusterReading, Host, HostsNode};
-use crate::model::{ClusterVersion, DataVersion, printable};
+use crate::model::cluster::{ClusterReading, HOSTS_PATH, Host, HostsNode};
+use crate::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
 use crate::promotion::{HostsState, Verdict};
 
 /// A published status.
@@ -115,20 +115,23 @@ impl Published {
             Some("False") => false.into(),
             Some(version) => version.into(),
         };
-        let host = |host: &PublishedHost| Host {
-            name: host.name.clone(),
-            is_unread: host.state == HostState::Unknown.into_str(),
-            version: host
-                .version
-                .as_deref()
-                .map(|version| ClusterVersion::Text(version.into())),
-            ..Host::default()
+        let host = |host: &PublishedHost| {
+            let version = if host.state == HostState::Unknown.into_str() {
+                RecordFault::denied(HOSTS_PATH).into()
+            } else {
+                Observed::Known(
+                    host.version
+                        .as_deref()
+                        .map(|version| ClusterVersion::Text(version.into())),
+                )
+            };
+            Host::new(&host.name, version)
         };
         let data = serde_json::json!({ "version": version }).to_string();
         Ok(ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
             hosts: self.hosts.iter().map(host).collect(),
-            ..ClusterReading::default()
+            ..ClusterReading::never_synced()
         })
     }
 }

@@ -16,12 +16,12 @@ use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skip
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
 use super::recovery::{FailedDeployReport, HoldReport};
-use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase, StateReading};
-use crate::model::cluster::{FailedDeploy, denial};
-use crate::model::follow_up::FollowUps;
-use crate::model::lock_queue::{Contender, Queue};
+use crate::model::cluster::FailedDeploy;
+use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
+use crate::model::lock_queue::Queue;
 use crate::model::pauses::Pause;
-use crate::model::{ClusterVersion, Zxid, printable};
+use crate::model::{ClusterVersion, RecordFault, Zxid, printable};
+use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
 
 /// The most rows for hosts, and for denied znodes.
@@ -84,15 +84,9 @@ pub struct ReadingReport {
     pub lock: Vec<CandidateReport>,
     /// The znodes that ACLs forbid reading, and that the other fields therefore omit.
     pub denied: Vec<String>,
-    /// Why the steps that are owed or have failed are unknown, if ACLs hide them.
+    /// The observation that the report is based on.
     #[serde(skip)]
-    pub(super) steps_unknown: Option<String>,
-    /// The verdicts and approvals, if the cluster is watched.
-    #[serde(skip)]
-    pub ledger: Option<Arc<Ledger>>,
-    /// The reading that the report is based on.
-    #[serde(skip)]
-    pub(super) cluster: ClusterReading,
+    pub observation: Arc<ClusterObservation>,
 }
 
 /// How far the branch is ahead of the deployed commit.
@@ -133,17 +127,36 @@ pub struct HostReport {
 
 impl ReadingReport {
     /// Returns the report of a cluster.
-    pub fn of(cluster: &ClusterReading, contenders: &[Contender], drift: Drift) -> ReadingReport {
+    pub fn of(observation: ClusterObservation, drift: Drift, now: Timestamp) -> ReadingReport {
+        let ClusterObservation {
+            cluster,
+            contenders,
+            records,
+            follow_ups,
+            ..
+        } = &observation;
         let version = cluster.version();
         let host = |host: &Host| HostReport {
             name: host.name.clone(),
-            version: host.version.as_ref().map(ToString::to_string),
+            version: host.known_version().map(ToString::to_string),
             behind: is_behind(host, cluster),
             state: HostState::of(host, cluster),
             error: host.error.clone(),
             repair_error: host.truncated_repair_error(),
         };
         let mut lock = contenders.iter().map(CandidateReport::of);
+        let pauses = records
+            .pauses
+            .partial()
+            .into_iter()
+            .flat_map(|pauses| pauses.lasting(now));
+        let pauses: Vec<Pause> = pauses.cloned().collect();
+        let denied = observation
+            .record_faults()
+            .into_iter()
+            .filter(|fault| fault.is_denied());
+        let denied = cluster.denied.iter().chain(denied.map(RecordFault::path));
+
         ReadingReport {
             status: sentence(cluster),
             commit: cluster.deployed().map(|commit| commit.to_string()),
@@ -155,13 +168,11 @@ impl ReadingReport {
                 reason: note.reason.clone(),
             }),
             paused: version == Ok(ClusterVersion::Paused),
-            pauses: Vec::new(),
-            holds: HoldReport::all(cluster, &[]),
-            verdict: None,
-            ledger: None,
-            after_sync: FollowUpReport::default(),
-            failed_deploy: FailedDeploy::of(cluster)
-                .map(|failed| FailedDeployReport::of(&failed, None).with_denials(cluster)),
+            holds: HoldReport::all(cluster, &pauses),
+            pauses,
+            verdict: shown_verdict(&observation),
+            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref()),
+            failed_deploy: failed_deploy(&observation, None),
             state: cluster.state.state().cloned(),
             orphans: cluster
                 .state
@@ -171,20 +182,15 @@ impl ReadingReport {
             ahead: None,
             files: None,
             hosts: cluster.hosts.iter().map(host).collect(),
-            hosts_unknown: cluster.hosts_unknown(),
-            steps_unknown: None,
+            hosts_unknown: cluster.host_fault_summary(),
             missing: missing(cluster),
             rollout: RolloutReport::of(cluster),
             skipped_canaries: skipped_canaries(cluster),
             holder: lock.next(),
             waiters: lock.collect(),
             lock: contenders.iter().map(CandidateReport::of).collect(),
-            denied: cluster
-                .denied
-                .iter()
-                .map(|path| path.as_str().to_owned())
-                .collect(),
-            cluster: cluster.clone(),
+            denied: denied.map(|path| path.as_str().to_owned()).collect(),
+            observation: Arc::new(observation),
         }
     }
 
@@ -201,27 +207,18 @@ impl ReadingReport {
 
     /// Returns the failed deploy, where `newest` is the tip of the branch.
     pub(super) fn failed_deploy_before(&self, newest: Option<&str>) -> Option<FailedDeployReport> {
-        let by_verdict = || self.ledger.as_ref().filter(|_| self.stopped)?.failed_deploy();
-        FailedDeploy::of(&self.cluster)
-            .or_else(by_verdict)
-            .map(|failed| FailedDeployReport::of(&failed, newest).with_denials(&self.cluster))
+        failed_deploy(&self.observation, newest)
     }
 
-    /// Adds the verdicts.
-    pub fn with_ledger(mut self, ledger: Option<Arc<Ledger>>) -> ReadingReport {
-        (self.verdict, self.ledger) = (ledger.as_ref().and_then(|it| it.latest().cloned()), ledger);
-        let is_waiting = |it: &&mut Verdict| it.state == VerdictState::Watching && it.failures == 0;
-        if let Some(verdict) = self.verdict.as_mut().filter(is_waiting) {
-            verdict.differs = verdict.differs.take().or(self.hosts_unknown.clone());
-        }
-        self.failed_deploy = self.failed_deploy_before(None);
-        self
+    /// Returns the verdicts and approvals, if the cluster is watched and they are known.
+    pub fn ledger(&self) -> Option<&Arc<Ledger>> {
+        self.observation.known_verdicts()
     }
 
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
     /// sync of it is refused, also at the same commit.
     pub fn with_files(self, ours: Option<&Meaning>) -> ReadingReport {
-        let state = self.cluster.state.state();
+        let state = self.observation.cluster.state.state();
         let recorded = state.and_then(|state| state.meaning.as_ref());
         let differs = recorded.zip(ours).filter(|(recorded, ours)| recorded != ours);
         let files = differs.map(|(recorded, ours)| {
@@ -231,27 +228,9 @@ impl ReadingReport {
         ReadingReport { files, ..self }
     }
 
-    /// Adds the pauses of automatic syncs and self-healing.
-    pub fn with_pauses(self, pauses: Vec<Pause>) -> ReadingReport {
-        let holds = HoldReport::all(&self.cluster, &pauses);
-        ReadingReport {
-            pauses,
-            holds,
-            ..self
-        }
-    }
-
-    /// Adds the steps that are owed or have failed.
-    pub fn with_follow_ups(mut self, stored: &FollowUps) -> ReadingReport {
-        self.after_sync = FollowUpReport::of(stored, self.cluster.current().as_ref());
-        self.steps_unknown = denial(stored.denied.as_slice());
-        self.denied.extend(stored.denied.iter().map(ToString::to_string));
-        self
-    }
-
     /// Returns a transaction that the reading includes; it may include later ones.
     pub fn zxid(&self) -> Option<Zxid> {
-        self.cluster.hosts_node.as_ref()?.zxid
+        self.observation.cluster.hosts_node.as_ref()?.zxid
     }
 
     /// Returns the verdict on the cluster's commit if that has failed, or on the commit whose rollback has not helped.
@@ -260,8 +239,9 @@ impl ReadingReport {
             .verdict
             .as_ref()
             .filter(|it| it.state == VerdictState::Failed);
-        verdict
-            .filter(|it| Some(&it.commit) == self.cluster.current().as_ref() || it.still_unhealthy.is_some())
+        verdict.filter(|it| {
+            Some(&it.commit) == self.observation.cluster.current().as_ref() || it.still_unhealthy.is_some()
+        })
     }
 
     /// Returns whether the deployed commit has failed its reload or its health check.
@@ -271,23 +251,28 @@ impl ReadingReport {
 
     /// Returns whether a sync has batches left.
     pub fn is_applying(&self) -> bool {
-        self.cluster.state.is_applying()
+        self.observation.cluster.state.is_applying()
     }
 
     /// Returns whether `/hosts` or the state cannot be understood.
     pub(super) fn is_broken(&self) -> bool {
-        self.cluster.version().is_err() || matches!(self.cluster.state, StateReading::Unreadable(_))
+        self.observation.cluster.version().is_err() || self.observation.cluster.state.fault().is_some()
     }
 
     /// Returns whether hosts are told to run something other than the deployed commit.
     pub(super) fn names_another_version(&self) -> bool {
-        let named = self.cluster.version().ok().and_then(|version| version.revision());
-        !self.stopped && !self.paused && self.commit.is_some() && named != self.cluster.deployed()
+        let named = self
+            .observation
+            .cluster
+            .version()
+            .ok()
+            .and_then(|version| version.revision());
+        !self.stopped && !self.paused && self.commit.is_some() && named != self.observation.cluster.deployed()
     }
 
     /// Returns the reading that the report is based on.
     pub fn reading(&self) -> &ClusterReading {
-        &self.cluster
+        &self.observation.cluster
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`. `is_behind` is whether a sync would deploy
@@ -298,7 +283,7 @@ impl ReadingReport {
         pauses: &[Pause],
         now: Timestamp,
     ) -> Vec<String> {
-        let (cluster, mut lines) = (&self.cluster, Vec::new());
+        let (cluster, mut lines) = (&self.observation.cluster, Vec::new());
         lines.extend(
             self.after_sync
                 .sentences()
@@ -351,7 +336,7 @@ impl ReadingReport {
 
     /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
     fn host_lines(&self) -> Vec<String> {
-        let cluster = &self.cluster;
+        let cluster = &self.observation.cluster;
         let mut hosts: Vec<&Host> = cluster.hosts.iter().collect();
         let missing = self.missing.iter();
         let missing = missing.map(|host| format!("host      {}  {}", host.name, host.absence));
@@ -364,9 +349,12 @@ impl ReadingReport {
                 .collect();
         }
         let has_failed = |host: &Host| host.error.is_some() || host.repair_error.is_some();
-        hosts.retain(|host| has_failed(host) || host.is_unread || is_behind(host, cluster));
+        hosts.retain(|host| has_failed(host) || host.version.fault().is_some() || is_behind(host, cluster));
         let (failed, behind): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| has_failed(host));
-        let unread = behind.iter().filter(|host| host.is_unread).count();
+        let unread = behind
+            .iter()
+            .filter(|host| host.version.fault().is_some())
+            .count();
         let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
         let summary = format!(
             "hosts     {all} total: {} failed, {} behind, {} missing{}; `treekeeper hosts` lists them",
@@ -383,6 +371,27 @@ impl ReadingReport {
             .chain(behind.iter().map(line));
         troubled.take(ROWS_MAX).chain([summary]).collect()
     }
+}
+
+/// Returns the verdict on the newest deployment, with the unreadable hosts that it waits for.
+fn shown_verdict(observation: &ClusterObservation) -> Option<Verdict> {
+    let mut verdict = observation.known_verdicts()?.latest()?.clone();
+    if verdict.state == VerdictState::Watching && verdict.failures == 0 && verdict.differs.is_none() {
+        verdict.differs = observation.cluster.host_fault_summary();
+    }
+    Some(verdict)
+}
+
+fn failed_deploy(observation: &ClusterObservation, newest: Option<&str>) -> Option<FailedDeployReport> {
+    let cluster = &observation.cluster;
+    let failed = match FailedDeploy::of(cluster) {
+        Some(failed) => failed,
+        None if cluster.version() == Ok(ClusterVersion::Stop) => {
+            observation.known_verdicts()?.failed_deploy()?
+        }
+        None => return None,
+    };
+    Some(FailedDeployReport::of(&failed, newest).with_denials(cluster))
 }
 
 fn plain(text: &str) -> String {
@@ -440,12 +449,15 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<String> {
 }
 
 fn host_line(host: &Host, cluster: &ClusterReading) -> String {
-    let absent = if host.is_unread { "unknown" } else { "no version" };
+    let absent = if host.version.fault().is_some() {
+        "unknown"
+    } else {
+        "no version"
+    };
     let version = host
-        .version
-        .as_ref()
+        .known_version()
         .map_or(absent.to_owned(), ClusterVersion::short);
-    let behind = if is_behind(host, cluster) && !host.is_unread {
+    let behind = if is_behind(host, cluster) && host.version.fault().is_none() {
         "  behind"
     } else {
         ""

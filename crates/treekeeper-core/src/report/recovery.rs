@@ -82,7 +82,11 @@ impl FailedDeployReport {
 
     /// Adds to each next step that it needs the hosts' znodes that ACLs hide: even `--force` reads every host.
     pub(super) fn with_denials(mut self, cluster: &ClusterReading) -> FailedDeployReport {
-        let denied = cluster.denied_hosts.iter();
+        let denied = cluster
+            .host_faults()
+            .into_iter()
+            .filter(|fault| fault.is_denied())
+            .map(|fault| fault.path());
         let hidden: Vec<_> = denied
             .filter(|path| path.is_within(cluster.hosts_path.path()))
             .collect();

@@ -36,7 +36,12 @@ fn converged_at(cluster: &ReadingReport) -> Option<String> {
     if cluster.stopped || cluster.paused || is_unproven {
         return None;
     }
-    let reports = cluster.cluster.hosts.iter().filter_map(|host| host.modified_ms);
+    let reports = cluster
+        .observation
+        .cluster
+        .hosts
+        .iter()
+        .filter_map(|host| host.modified_ms);
     let last = Timestamp::from_millisecond(reports.max()?).ok()?;
     Some(utc(last))
 }

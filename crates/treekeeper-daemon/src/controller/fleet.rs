@@ -37,8 +37,8 @@ const FETCH_MAX: Duration = Duration::from_millis(1_200);
 const PLAN_MAX: Duration = Duration::from_millis(3_500);
 const GRANT_MAX: Duration = Duration::from_millis(3_700);
 const ACTION_MAX: Duration = Duration::from_millis(4_500);
-/// How long the answer to a resume waits for the clusters to be read again.
-const RESUME_SHOWN_MAX: Duration = Duration::from_secs(2);
+/// How long a request waits for stopped clusters to be observed again.
+const REFRESH_MAX: Duration = Duration::from_secs(2);
 
 /// The clusters of one configuration.
 pub struct Fleet {
@@ -102,20 +102,19 @@ impl Fleet {
             .for_each(|cluster| cluster.handle.note(note.clone()));
     }
 
-    /// Returns the facts for a view, without the stops that a sync which is still running has lifted.
-    pub fn shown_facts(&self) -> Facts {
-        let mut facts = self.promoter.facts();
-        for Member { name, standing, .. } in &mut facts.members {
-            if matches!(standing.trouble, Some((ClusterBlocker::Stopped, _)))
-                && let Some(reading) = self
-                    .cluster(name)
-                    .and_then(|it| it.handle.snapshot().report.reading)
-                && !reading.stopped
-            {
-                standing.trouble = None;
-            }
+    /// Observes the clusters again that are shown as stopped, because an operator may just have resumed them.
+    pub async fn refresh_stopped(&self) {
+        let facts = self.promoter.facts();
+        let is_stopped = |member: &&Member| {
+            let has_stop = matches!(member.standing.trouble, Some((ClusterBlocker::Stopped, _)));
+            member.unavailable.is_none() && (has_stop || facts.stop_due(member).is_some())
+        };
+
+        let mut refreshes = Vec::new();
+        for member in facts.members.iter().filter(is_stopped) {
+            refreshes.extend(self.cluster(&member.name).map(|cluster| cluster.handle.refresh()));
         }
-        facts
+        let _ = tokio::time::timeout(REFRESH_MAX, join_all(refreshes)).await;
     }
 
     /// Returns the view of all clusters.
@@ -124,15 +123,8 @@ impl Fleet {
             .clusters
             .iter()
             .map(|it| (it.name.clone(), it.handle.snapshot().report));
-        let (statuses, mut facts) = (statuses.collect::<BTreeMap<_, _>>(), self.shown_facts());
-        // A status shows a commit as soon as it is written, but the facts only after its reloads and hooks.
-        for member in &mut facts.members {
-            let reading = statuses.get(&member.name).and_then(|it| it.reading.as_ref());
-            let written = reading.and_then(|it| it.reading().current());
-            if written.is_some() && written.as_ref() != member.current() {
-                Arc::make_mut(&mut member.standing.ledger).current = written;
-            }
-        }
+        let statuses: BTreeMap<_, _> = statuses.collect();
+        let facts = self.promoter.facts();
         let failures = self
             .sources
             .iter()
@@ -197,7 +189,7 @@ impl Fleet {
     ) -> FleetPlan {
         // One cluster answers for all that have the same trees, and a reachable one if there is any.
         let mut members: Vec<&Member> = facts.members_of(stage).collect();
-        members.sort_by_key(|it| it.unreachable.is_some());
+        members.sort_by_key(|it| it.unavailable.is_some());
         let (mut groups, mut places) = (Vec::<(&Cluster, Repository, Option<Revision>)>::new(), Vec::new());
         for (member, cluster) in members
             .into_iter()
@@ -329,26 +321,12 @@ impl Fleet {
         });
         let shown = async {
             let _ = done.await;
-            let _ = tokio::time::timeout(RESUME_SHOWN_MAX, self.show_resume(&action)).await;
+            if matches!(action.request().action, Action::Resume(_)) {
+                self.refresh_stopped().await;
+            }
         };
         let _ = tokio::time::timeout(ACTION_MAX, shown).await;
         action.report().clone()
-    }
-
-    /// If the action is a resume, waits until the fleet's view no longer shows its clusters as stopped.
-    async fn show_resume(&self, action: &FleetAction) {
-        let is_stopped = |it: &Member| {
-            let is_read = action.is_for(&it.name) && it.unreachable.is_none();
-            is_read && matches!(it.standing.trouble, Some((ClusterBlocker::Stopped, _)))
-        };
-        let (is_resume, mut changes) = (
-            matches!(action.request().action, Action::Resume(_)),
-            self.promoter.changes(),
-        );
-        while is_resume && self.promoter.facts().members.iter().any(is_stopped) {
-            changes.changed().await;
-            drop(changes.take());
-        }
     }
 }
 

@@ -150,6 +150,11 @@ impl Handle {
         self.journal.action(id)
     }
 
+    /// Waits until the cluster has been observed again and its status is published. The caller must bound the wait.
+    pub async fn refresh(&self) {
+        self.controls.refreshes.refresh().await;
+    }
+
     /// Returns the last published status.
     pub fn snapshot(&self) -> Snapshot {
         self.snapshot.borrow().clone()

@@ -300,6 +300,9 @@ mod tests {
     use treekeeper_core::report::drift::{Drift, UnknownDrift};
     use treekeeper_core::report::reading::HostReport;
 
+    use treekeeper_core::observation::ClusterObservation;
+    use treekeeper_core::operation::Timestamp;
+
     use super::*;
     use crate::git::GitError;
 
@@ -313,7 +316,11 @@ mod tests {
 
     fn cluster(behind: bool) -> ReadingReport {
         let drift = Drift::Unknown(UnknownDrift::NotCompared);
-        let mut report = ReadingReport::of(&ClusterReading::default(), &[], drift);
+        let mut report = ReadingReport::of(
+            ClusterObservation::without_records(ClusterReading::never_synced()),
+            drift,
+            Timestamp::UNIX_EPOCH,
+        );
         report.hosts = vec![HostReport {
             repair_error: None,
             state: treekeeper_core::report::hosts::HostState::Behind,

@@ -137,7 +137,8 @@ impl RequestContext {
     /// Resolves an id, a tag or a branch to a commit, and returns it with facts that include it.
     pub(super) async fn followed(&self, revision: &str) -> Result<(Revision, Facts), Problem> {
         check_stages(&self.fleet.promoter.facts().stages)?;
-        Ok((self.fleet.resolve(revision).await?, self.fleet.shown_facts()))
+        let (commit, ()) = tokio::join!(self.fleet.resolve(revision), self.fleet.refresh_stopped());
+        Ok((commit?, self.fleet.promoter.facts()))
     }
 
     /// Returns the view of the stages in which the caller has a role.

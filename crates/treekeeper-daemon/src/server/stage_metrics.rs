@@ -57,7 +57,7 @@ fn verdict(member: &Member) -> &'static str {
         .standing
         .ledger
         .latest()
-        .filter(|_| member.unreachable.is_none());
+        .filter(|_| member.unavailable.is_none());
     match latest.map(|it| it.state) {
         Some(VerdictState::Passed) => "passed",
         Some(VerdictState::Watching) => "watching",

@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use super::{
-    ClusterVersion, DataVersion, NodeData, Properties, Revision, Text, Value, ZnodePath, Zxid, decode, encode,
+    ClusterVersion, DataVersion, NodeData, Observed, Properties, RecordFault, Revision, Text, Value,
+    ZnodePath, Zxid, decode, encode,
 };
 
 pub use fleet::{Deploying, Drained, Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH};
@@ -24,7 +25,8 @@ pub use hosts_path::HostsPath;
 pub use meaning::Meaning;
 pub use roots::RootNames;
 pub use state::{
-    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateReading,
+    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateNode,
+    StateReading,
 };
 pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote};
 
@@ -123,14 +125,12 @@ impl HostsNode {
 }
 
 /// A host below `/hosts`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
     /// The name of the host's znode.
     pub name: String,
-    /// Whether ACLs forbid reading the host's znode, or the znode that its version links to.
-    pub is_unread: bool,
     /// The version that the host reports, with property links resolved; `None` if it reports none.
-    pub version: Option<ClusterVersion>,
+    pub version: Observed<Option<ClusterVersion>>,
     /// The error that the host reports, if any.
     pub error: Option<String>,
     /// Why the host's agent cannot repair the deployed files.
@@ -146,14 +146,38 @@ pub struct Host {
 }
 
 impl Host {
+    /// Returns a host that reports nothing but its version.
+    pub fn new(name: impl Into<String>, version: Observed<Option<ClusterVersion>>) -> Host {
+        Host {
+            name: name.into(),
+            version,
+            error: None,
+            repair_error: None,
+            role: None,
+            state: None,
+            modified_ms: None,
+            registered: None,
+        }
+    }
+
+    /// Returns the version that the host is known to report.
+    pub fn known_version(&self) -> Option<&ClusterVersion> {
+        self.version.known().ok()?.as_ref()
+    }
+
+    /// Returns whether ACLs forbid reading the host's znode, or the znode that its version links to.
+    pub fn is_denied(&self) -> bool {
+        self.version.fault().is_some_and(RecordFault::is_denied)
+    }
+
     /// Returns whether the host has converged on a version. During a deploy, the reported version is being replaced.
     pub fn runs(&self, version: &ClusterVersion) -> bool {
-        self.version.as_ref() == Some(version) && self.state.as_deref() != Some("deploying")
+        self.known_version() == Some(version) && self.state.as_deref() != Some("deploying")
     }
 }
 
 /// The result of one read of `/hosts` and treekeeper's own znodes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterReading {
     /// The path of the hosts' znode: the path in the state, or else the configured path.
     pub hosts_path: HostsPath,
@@ -174,9 +198,6 @@ pub struct ClusterReading {
     pub edits: Option<BTreeSet<u64>>,
     /// The znodes that were skipped because reading them is denied.
     pub denied: Vec<ZnodePath>,
-    /// The denied znodes without which it is unknown whether the hosts have converged: those of hosts, the targets of
-    /// their links, the roster, and its entries for offline hosts.
-    pub denied_hosts: Vec<ZnodePath>,
     /// Whether the state was removed: the znodes that were written with it still exist.
     pub is_state_gone: bool,
     /// Whether the history was removed.
@@ -194,13 +215,30 @@ pub struct OwnNodes<'a> {
 }
 
 impl ClusterReading {
+    /// Returns the reading of a cluster that has none of these znodes.
+    pub fn never_synced() -> ClusterReading {
+        ClusterReading {
+            hosts_path: HostsPath::default(),
+            other_hosts: None,
+            hosts_node: None,
+            hosts: Vec::new(),
+            state: Observed::Known(StateNode::Absent),
+            fleet: None,
+            history: None,
+            edits: None,
+            denied: Vec::new(),
+            is_state_gone: false,
+            is_history_gone: false,
+        }
+    }
+
     /// Returns the deployed commit and when its last host reported it, by the server's clock, if all hosts run it.
     ///
     /// Only hosts that were online when the version was set count: the znode of an agent that has restarted since
     /// has the time of the restart, not the time of the deploy.
     pub fn converged(&self) -> Option<(String, i64)> {
         let (node, version, commit) = (self.hosts_node.as_ref()?, self.version().ok()?, self.deployed()?);
-        let all_run_it = self.denied_hosts.is_empty() && self.hosts.iter().all(|host| host.runs(&version));
+        let all_run_it = self.host_faults().is_empty() && self.hosts.iter().all(|host| host.runs(&version));
         if !version.is(&commit) || !all_run_it {
             return None;
         }
@@ -214,9 +252,15 @@ impl ClusterReading {
         Some((commit.to_string(), last))
     }
 
-    /// Returns why it is unknown whether the hosts have converged, if ACLs hide that; safe to print.
-    pub fn hosts_unknown(&self) -> Option<String> {
-        denial(&self.denied_hosts)
+    /// Returns the faults of the hosts and of the roster that make it unknown whether the hosts have converged.
+    pub fn host_faults(&self) -> Vec<&RecordFault> {
+        let online = self.hosts.iter().filter_map(|host| host.version.fault());
+        online.chain(self.roster_faults()).collect()
+    }
+
+    /// Returns [`ClusterReading::host_faults`] as one phrase, if there are any; safe to print.
+    pub fn host_fault_summary(&self) -> Option<String> {
+        RecordFault::summary(&self.host_faults())
     }
 
     /// Returns the version that hosts should run; an absent `/hosts` is at `initial`.
@@ -230,12 +274,14 @@ impl ClusterReading {
     /// Returns the znodes that a sync writes besides the managed tree, if all of them exist.
     pub fn own_nodes(&self) -> Option<OwnNodes<'_>> {
         match &self.state {
-            StateReading::Present(state, state_version) if self.state.is_whole() => Some(OwnNodes {
-                hosts: self.hosts_node.as_ref()?,
-                state,
-                state_version: *state_version,
-                history: self.history.as_ref()?,
-            }),
+            Observed::Known(StateNode::Present(state, state_version)) if self.state.is_whole() => {
+                Some(OwnNodes {
+                    hosts: self.hosts_node.as_ref()?,
+                    state,
+                    state_version: *state_version,
+                    history: self.history.as_ref()?,
+                })
+            }
             _ => None,
         }
     }
@@ -276,13 +322,6 @@ impl ClusterReading {
             .or_else(|| self.version().ok()?.revision())
             .or_else(|| state?.version_before()?.revision())
     }
-}
-
-/// Returns the phrase that names denied znodes, if there are any; safe to print.
-pub fn denial(paths: &[ZnodePath]) -> Option<String> {
-    const NAMED_MAX: usize = 3;
-    let names = (!paths.is_empty()).then(|| super::listed(paths, NAMED_MAX))?;
-    Some(format!("no permission to read {}", super::printable(&names)))
 }
 
 /// Which other syncers the lock excludes.

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
-use super::{Revision, ZnodePath, listed, printable};
+use super::{Observed, RecordFault, Revision, ZnodePath, listed, printable};
 
 /// The path prefix of all follow-up znodes.
 pub const FOLLOW_UP_PREFIX: &str = "/treekeeper/follow-up-";
@@ -121,17 +121,13 @@ pub struct StepFailure {
 }
 
 /// The follow-up records that a cluster stores.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowUps {
     /// The paths of the records, oldest first.
     pub records: Vec<String>,
-    /// The records that can be read, merged.
-    pub owed: Option<Owed>,
-    /// The path of a record that this release cannot read.
-    pub unreadable: Option<String>,
-    pub log: FailureLog,
-    /// The znode that ACLs forbid reading, if the other fields are empty for that reason.
-    pub denied: Option<ZnodePath>,
+    /// The records, merged.
+    pub owed: Observed<Option<Owed>>,
+    pub log: Observed<FailureLog>,
 }
 
 impl Owed {
@@ -240,22 +236,49 @@ impl fmt::Display for StepFailure {
 }
 
 impl FollowUps {
+    /// Returns the follow-ups of a cluster that has no such znodes.
+    pub fn absent() -> FollowUps {
+        FollowUps {
+            records: Vec::new(),
+            owed: Observed::Known(None),
+            log: Observed::Known(FailureLog::default()),
+        }
+    }
+
     /// Adds the data of a record that is newer than all records added so far.
     pub fn add_record(&mut self, path: String, data: &[u8]) {
-        match (serde_json::from_slice::<Owed>(data), self.owed.take()) {
-            (Ok(newer), Some(older)) => self.owed = Some(older.merged_with_newer(newer)),
-            (Ok(first), None) => self.owed = Some(first),
-            (Err(_), older) => (self.owed, self.unreadable) = (older, Some(printable(&path).into_owned())),
+        if let Observed::Known(older) = &mut self.owed {
+            self.owed = match (Observed::<Owed>::parse(&path, data), older.take()) {
+                (Observed::Known(newer), Some(older)) => {
+                    Observed::Known(Some(older.merged_with_newer(newer)))
+                }
+                (Observed::Known(first), None) => Observed::Known(Some(first)),
+                (Observed::Unreadable { fault, .. }, _) => fault.into(),
+            };
         }
         self.records.push(path);
     }
 
+    /// Returns the steps that are known to be owed.
+    pub fn known_owed(&self) -> Option<&Owed> {
+        self.owed.known().ok()?.as_ref()
+    }
+
+    /// Returns the faults of the records and of the log.
+    pub fn faults(&self) -> impl Iterator<Item = &RecordFault> {
+        self.owed.fault().into_iter().chain(self.log.fault())
+    }
+
     /// Returns a sentence about the pending steps, unless only the refusal of the commit `failed` remains.
     pub fn due(&self, failed: Option<&Revision>) -> Option<String> {
-        if let Some(path) = &self.unreadable {
-            return Some(format!("{path} holds a step that this release does not know"));
-        }
-        let owed = self.owed.as_ref()?;
+        let owed = match self.owed.known() {
+            Ok(owed) => owed.as_ref()?,
+            Err(RecordFault::Damaged(path, _)) => {
+                let path = printable(path.as_str());
+                return Some(format!("{path} holds a step that this release does not know"));
+            }
+            Err(denied) => return Some(denied.to_string()),
+        };
         if failed.is_some() && owed.refused() == failed {
             return None;
         }
@@ -300,15 +323,15 @@ mod tests {
 
     #[test]
     fn a_newer_operation_takes_over_but_cannot_excuse_what_the_older_one_broke() {
-        let mut stored = FollowUps::default();
+        let mut stored = FollowUps::absent();
         stored.add_record("a".to_owned(), &record("a", Kind::Sync, &[]));
         stored.add_record("b".to_owned(), &record("b", Kind::Heal, &["shop_1"]));
-        insta::assert_snapshot!(String::from_utf8(stored.owed.unwrap().to_bytes()).unwrap(), @r#"{"sync_ids":["a","b"],"kind":"heal","deploys":true,"steps":[{"step":"reload","configset":"/configs/shop","failed_before":[],"was_down":false,"done":[]},{"step":"hook","globs":["/app/**"],"paths":["/app/a","/app/b"]}]}"#);
+        insta::assert_snapshot!(String::from_utf8(stored.known_owed().unwrap().to_bytes()).unwrap(), @r#"{"sync_ids":["a","b"],"kind":"heal","deploys":true,"steps":[{"step":"reload","configset":"/configs/shop","failed_before":[],"was_down":false,"done":[]},{"step":"hook","globs":["/app/**"],"paths":["/app/a","/app/b"]}]}"#);
     }
 
     #[test]
     fn a_record_of_a_later_release_stays_owed() {
-        let mut stored = FollowUps::default();
+        let mut stored = FollowUps::absent();
         stored.add_record("/x".to_owned(), br#"{"steps":[{"step":"restart"}]}"#);
         assert_eq!(
             stored.due(None).as_deref(),
@@ -319,12 +342,12 @@ mod tests {
     #[test]
     fn a_record_with_a_name_that_only_a_server_allows_is_read() {
         let record = String::from_utf8(record("a", Kind::Sync, &[])).unwrap();
-        let mut stored = FollowUps::default();
+        let mut stored = FollowUps::absent();
         let record = record
             .replace("/shop", "/\u{202e}")
             .replace("/app/a", "/app/\u{202e}");
         stored.add_record("a".to_owned(), record.as_bytes());
-        assert_eq!(stored.owed.unwrap().to_bytes(), record.as_bytes());
+        assert_eq!(stored.known_owed().unwrap().to_bytes(), record.as_bytes());
     }
 
     #[test]

@@ -5,6 +5,7 @@
 use serde::Deserialize;
 use strum::IntoStaticStr;
 
+use super::Observed;
 use super::cluster::LockStyle;
 
 /// The parent of zktools' locks.
@@ -87,6 +88,13 @@ pub struct Contender {
     pub path: String,
     /// The first bytes of its data, safe to print.
     pub data: String,
+    /// Newer servers deny the stat together with the data.
+    pub stat: Observed<CandidateStat>,
+}
+
+/// The owner, the age and the identity of a candidate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CandidateStat {
     /// The session that owns the candidate; `None` for a znode created by hand, which never expires.
     pub session: Option<i64>,
     /// The creation time, in milliseconds since 1970 by the server's clock.
@@ -94,8 +102,6 @@ pub struct Contender {
     /// The transaction that created the candidate, which distinguishes it from another candidate at the same path.
     pub czxid: i64,
     pub data_version: i32,
-    /// Whether its ACL hides its stat too, so that its session and its age are unknown.
-    pub is_hidden: bool,
 }
 
 /// The treekeeper process that created a candidate, according to the candidate's data.
@@ -107,6 +113,16 @@ pub struct CandidateOwner {
 }
 
 impl Contender {
+    /// Returns the session that is known to own the candidate.
+    pub fn session(&self) -> Option<i64> {
+        self.stat.known().ok()?.session
+    }
+
+    /// Returns whether the candidate is known to be a persistent znode, which never expires.
+    pub fn is_persistent(&self) -> bool {
+        self.stat.known().is_ok_and(|stat| stat.session.is_none())
+    }
+
     /// Returns the treekeeper process that created the candidate; `None` if another program or a person did.
     pub fn syncer(&self) -> Option<CandidateOwner> {
         CandidateOwner::of(&self.data)

@@ -150,14 +150,6 @@ impl Pause {
 }
 
 impl Pauses {
-    /// Reads the data of [`PAUSES_PATH`].
-    ///
-    /// # Errors
-    /// Why the data cannot be parsed; safe to print.
-    pub fn read(data: &[u8]) -> Result<Pauses, String> {
-        serde_json::from_slice(data).map_err(|error| printable(&error.to_string()).into_owned())
-    }
-
     /// Returns the data to store.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it is plain JSON"))
@@ -263,6 +255,12 @@ impl Pauses {
         self.lasting(now).filter_map(healing).max()
     }
 
+    /// Returns [`Pauses::heal_paused_paths`], and the root if all self-healing is paused.
+    pub fn unhealed_subtrees(&self, now: Timestamp) -> Vec<ZnodePath> {
+        let all = self.healing_until(now).map(|_| ZnodePath::root());
+        self.heal_paused_paths(now).into_iter().chain(all).collect()
+    }
+
     /// Returns the roots of the subtrees whose self-healing is paused.
     pub fn heal_paused_paths(&self, now: Timestamp) -> Vec<ZnodePath> {
         let path = |pause: &Pause| match &pause.hold {
@@ -322,7 +320,7 @@ mod tests {
             .with(pause(Hold::Sync { until: at(100) }), at(0))
             .with(heal(Some("/a"), 50), at(0))
             .with(heal(None, 70), at(0));
-        let pauses = Pauses::read(&pauses.to_bytes()).unwrap();
+        let pauses: Pauses = serde_json::from_slice(&pauses.to_bytes()).unwrap();
         assert_eq!(pauses.syncing_until(at(99)), Some(at(100)));
         assert_eq!(pauses.syncing_until(at(100)), None);
         assert_eq!(pauses.healing_until(at(1)), Some(at(70)));
@@ -351,7 +349,8 @@ mod tests {
                 at: at(number),
                 ..pause(Hold::Sync { until: at(3_600) })
             };
-            pauses = Pauses::read(&pauses.with_healing_of(&[path(number)], &restore).to_bytes()).unwrap();
+            pauses = serde_json::from_slice(&pauses.with_healing_of(&[path(number)], &restore).to_bytes())
+                .unwrap();
         }
         let held = pauses.heal_paused_paths(at(600));
         assert!((0..500).all(|number| held.iter().any(|held| path(number).is_within(held))));

@@ -158,13 +158,13 @@ pub fn host(
         return finding(Critical, format!("Error deploying {version}"));
     }
     if status == "done" {
-        let reported = host.version.as_ref().map(ToString::to_string);
+        let reported = host.known_version().map(ToString::to_string);
         return match reported {
             _ if version != wanted => finding(
                 Critical,
                 format!("Version mismatch (status: {version}, cluster: {wanted})"),
             ),
-            None if host.is_unread => finding(Critical, "No permission to read the version of the host"),
+            None if host.is_denied() => finding(Critical, "No permission to read the version of the host"),
             None => finding(Critical, "No version information for host"),
             Some(reported) if reported != version => finding(
                 Critical,
@@ -205,7 +205,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
         let behind = cluster
             .hosts
             .iter()
-            .filter(|host| !host.runs(wanted) && !host.is_unread);
+            .filter(|host| !host.runs(wanted) && host.version.fault().is_none());
         behind
             .map(|host| &host.name)
             .chain(cluster.vanished_hosts(&version))
@@ -215,7 +215,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
         16.. => Level::Warning,
         _ => Level::Ok,
     };
-    let found = match (late().next(), cluster.hosts_unknown()) {
+    let found = match (late().next(), cluster.host_fault_summary()) {
         (None, None) => {
             let since = Timestamp::from_millisecond(since).unwrap_or_default();
             let since = utc(since);
@@ -233,6 +233,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Observed;
     use crate::model::cluster::{Host, HostsNode};
     use crate::model::{DataVersion, Zxid};
 
@@ -241,12 +242,8 @@ mod tests {
         let version = version.map(|text| ClusterVersion::Text(text.into()));
         ClusterReading {
             hosts_node: Some(node),
-            hosts: vec![Host {
-                name: "web-1".to_owned(),
-                version,
-                ..Host::default()
-            }],
-            ..ClusterReading::default()
+            hosts: vec![Host::new("web-1", Observed::Known(version))],
+            ..ClusterReading::never_synced()
         }
     }
 
@@ -294,7 +291,7 @@ mod tests {
         0 Paused
         ");
         let none = host(
-            &ClusterReading::default(),
+            &ClusterReading::never_synced(),
             "web-1",
             Status::parse(""),
             patience,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::model::cluster::{ClusterReading, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
+use crate::model::cluster::{ClusterReading, Fleet, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
 use crate::model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
 
 /// The progress of a version's rollout.
@@ -86,12 +86,9 @@ pub fn current(reading: &ClusterReading) -> Option<(&Rollout, Vec<Canary>)> {
         let host = there.get(name.as_str());
         Canary {
             name: name.clone(),
-            version: host.and_then(|host| host.version.clone().filter(|version| host.runs(version))),
+            version: host.and_then(|host| host.known_version().cloned().filter(|version| host.runs(version))),
             since_ms: host.and_then(|host| host.modified_ms).unwrap_or_default(),
-            is_drained: fleet
-                .roster
-                .get(name)
-                .is_some_and(|known| known.drained.is_some()),
+            is_drained: fleet.entry(name).is_some_and(|known| known.drained.is_some()),
         }
     };
     Some((rollout, rollout.canaries.iter().map(canary).collect()))
@@ -135,11 +132,7 @@ pub fn was_open(rollout: &Rollout, hosts: &[Host]) -> bool {
     // A host that is on its way to another version names the one that it leaves.
     let mut ours =
         others.filter(|host| !matches!(host.state.as_deref(), None | Some("deploying" | "waiting")));
-    ours.any(|host| {
-        host.version
-            .as_ref()
-            .is_some_and(|version| rollout.is_of(version))
-    })
+    ours.any(|host| host.known_version().is_some_and(|version| rollout.is_of(version)))
 }
 
 /// Returns the progress of a rollout at `now_ms`, by the server's clock.
@@ -186,11 +179,15 @@ impl Parallel {
     }
 
     /// Returns the number for this roster: at least one, or nothing would ever be deployed.
-    pub fn slots(self, roster: &BTreeMap<String, RosterEntry>) -> usize {
+    pub fn slots(self, fleet: &Fleet) -> usize {
         match self {
             Parallel::Count(count) => count,
             Parallel::Percent(percent) => {
-                let hosts = roster.values().filter(|known| known.drained.is_none()).count();
+                let hosts = fleet
+                    .entries()
+                    .map(|(_, entry)| entry)
+                    .filter(|known| known.drained.is_none())
+                    .count();
                 (hosts * percent / 100).max(1)
             }
         }
@@ -200,6 +197,7 @@ impl Parallel {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Observed;
     use crate::model::Text;
 
     fn rollout(soak_seconds: u64) -> Rollout {
@@ -253,10 +251,11 @@ mod tests {
     #[test]
     fn a_version_was_open_if_a_host_has_it_that_would_have_waited() {
         let host = |name: &str, state: Option<&str>, version: &str| Host {
-            name: name.to_owned(),
-            version: Some(ClusterVersion::Text(Text::from(version))),
             state: state.map(str::to_owned),
-            ..Host::default()
+            ..Host::new(
+                name,
+                Observed::Known(Some(ClusterVersion::Text(Text::from(version)))),
+            )
         };
         let rollout = Rollout {
             skipped: vec!["skipped".to_owned()],
@@ -284,7 +283,7 @@ mod tests {
             };
             (number.to_string(), known)
         };
-        let roster: BTreeMap<String, RosterEntry> = (0..9).map(known).collect();
+        let roster = Fleet::of_hosts((0..9).map(known));
         let slots = |text| Parallel::parse(text).map(|parallel| parallel.slots(&roster));
         let all = ["25%", "1%", "100%", "3", "0", "0%", "101%", "many", "-1"].map(slots);
         assert_eq!(

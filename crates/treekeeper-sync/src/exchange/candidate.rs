@@ -9,9 +9,9 @@ use std::time::Duration;
 use super::{
     Created, Delivery, Exchange, Fault, Found, NewNode, Prepare, Read, Stat, Step, ZkReply, ZkRequest,
 };
-use crate::model::lock_queue::{Contender, Queue};
+use crate::model::lock_queue::{CandidateStat, Contender, Queue};
 use crate::model::secret::SecretNames;
-use crate::model::{DataVersion, SharedBytes, ZnodePath, printable};
+use crate::model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
 use crate::operation::OpFault;
 
 /// The maximum number of attempts to create a candidate while the connection keeps breaking.
@@ -33,24 +33,26 @@ pub fn contender(queue: Queue, path: String, data: &SharedBytes, stat: &Stat) ->
         queue,
         path,
         data: printable(&shown).into_owned(),
-        session: (stat.ephemeral_owner != 0).then_some(stat.ephemeral_owner),
-        created_ms: stat.ctime_ms,
-        czxid: stat.czxid,
-        data_version: stat.version,
-        is_hidden: false,
+        stat: Observed::Known(CandidateStat {
+            session: (stat.ephemeral_owner != 0).then_some(stat.ephemeral_owner),
+            created_ms: stat.ctime_ms,
+            czxid: stat.czxid,
+            data_version: stat.version,
+        }),
     }
 }
 
 /// Returns a candidate whose data may not be read; newer servers hide its stat too.
 pub fn unread_contender(queue: Queue, path: String, stat: Option<Stat>) -> Contender {
-    let data = SharedBytes::from("(no permission to read its data)".as_bytes());
-    let any_version = Stat {
-        version: DataVersion::ANY.0,
-        ..Stat::default()
-    };
-    Contender {
-        is_hidden: stat.is_none(),
-        ..contender(queue, path, &data, &stat.unwrap_or(any_version))
+    let data = "(no permission to read its data)";
+    match stat {
+        Some(stat) => contender(queue, path, &data.as_bytes().into(), &stat),
+        None => Contender {
+            queue,
+            stat: RecordFault::denied(&path).into(),
+            path,
+            data: data.to_owned(),
+        },
     }
 }
 

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use super::{Exchange, Fault, FollowLinks, Found, LinkCache, Need, Read, Step, ZkReply, ZkRequest};
 use crate::model::cluster::{
-    ClusterReading, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH, STATE_PATH,
-    StateReading,
+    ClusterReading, ClusterState, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
+    STATE_PATH, StateNode, StateReading,
 };
 use crate::model::history::{self, EDITS_PATH, HISTORY_PATH};
 use crate::model::links::{self, KnownZnodes, LinkError};
 use crate::model::secret::{MASK, SecretNames};
 use crate::model::{
-    ClusterVersion, LiveTree, SharedBytes, Text, Value, ZnodePath, Zxid, decode, printable, write_json,
+    ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
+    decode, printable, write_json,
 };
 use crate::operation::{Depth, OpFault, Scope};
 
@@ -41,13 +42,13 @@ pub struct ReadCluster {
 struct OwnNodes {
     hosts_node: Option<HostsNode>,
     names: Vec<String>,
-    state: StateReading,
+    /// `None` if the znode is absent.
+    state: Option<StateReading>,
     roots: Option<(SharedBytes, crate::model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
     edits: Option<BTreeSet<u64>>,
     fleet: Option<Fleet>,
     denied: Vec<ZnodePath>,
-    denied_hosts: Vec<ZnodePath>,
     is_state_gone: bool,
     is_history_gone: bool,
 }
@@ -85,7 +86,7 @@ impl ReadCluster {
 
     /// Returns the hosts znode that the state names, if it differs from the znode that was read.
     fn recorded_elsewhere(&self) -> Option<HostsPath> {
-        let recorded = &self.own.state.state()?.hosts;
+        let recorded = &self.own.known_state()?.hosts;
         (self.follows && *recorded != self.hosts_path).then(|| recorded.clone())
     }
 
@@ -145,7 +146,7 @@ impl ReadCluster {
 
     /// Returns whether the roster and the rollout are read too; they cannot exist before the first sync.
     fn reads_fleet(&self) -> bool {
-        matches!(self.depth, Depth::Fleet | Depth::Permitted) && self.own.state != StateReading::Absent
+        matches!(self.depth, Depth::Fleet | Depth::Permitted) && self.own.state.is_some()
     }
 
     fn ask_hosts(&mut self, need: Need) -> Step<ClusterReading> {
@@ -180,21 +181,21 @@ impl ReadCluster {
             };
             let name = printable(&name).into_owned();
             if node.is_unread() {
-                self.own.deny_hosts(path);
-                self.hosts.push(Host {
-                    name,
-                    is_unread: true,
-                    ..Host::default()
-                });
+                self.own.denied.push(path.clone());
+                self.hosts.push(Host::new(name, RecordFault::Denied(path).into()));
                 continue;
             }
-            let properties = decode(&node.data).into_properties();
+            let NodeData::Properties(properties) = decode(&node.data) else {
+                let fault = RecordFault::Damaged(path, "it is not a JSON object".to_owned());
+                self.hosts.push(Host::new(name, fault.into()));
+                continue;
+            };
+
             let version = properties.get("version").map(ClusterVersion::from_value);
             let is_linked = version.is_none() && properties.get("version =>").is_some();
             self.hosts.push(Host {
                 name,
-                is_unread: false,
-                version,
+                version: Observed::Known(version),
                 error: properties.get("error").map(shown),
                 repair_error: properties.get("repair_error").map(shown),
                 role: properties.get("role").map(shown),
@@ -208,7 +209,7 @@ impl ReadCluster {
             }
         }
         if self.reads_fleet() {
-            self.own.take_fleet(live, self.hosts_path.path());
+            self.own.take_fleet(live);
         }
         self.follow(followed, linked.into_iter().rev().collect(), now)
     }
@@ -257,12 +258,11 @@ impl ReadCluster {
             hosts_path: self.hosts_path.clone(),
             hosts_node: own.hosts_node,
             hosts,
-            state: own.state,
+            state: own.state.unwrap_or(Observed::Known(StateNode::Absent)),
             fleet: own.fleet,
             history: own.history,
             edits: own.edits,
             denied: own.denied,
-            denied_hosts: own.denied_hosts,
             is_state_gone: own.is_state_gone,
             is_history_gone: own.is_history_gone,
         }))
@@ -273,8 +273,8 @@ impl OwnNodes {
     /// Notes that a znode may not be read; returns whether a reading makes sense without it.
     fn leave_out(&mut self, path: &ZnodePath, hosts: &HostsPath) -> bool {
         let may_be_left_out = !path.is_root() && path != hosts.path();
-        if path.as_str() == STATE_PATH {
-            self.state = StateReading::Unreadable("permission denied".to_owned());
+        if path.as_str() == STATE_PATH || (path.as_str() == ROOTS_PATH && self.known_state().is_some()) {
+            self.state = Some(RecordFault::Denied(path.clone()).into());
         }
         if may_be_left_out {
             self.denied.push(path.clone());
@@ -282,30 +282,18 @@ impl OwnNodes {
         may_be_left_out
     }
 
-    /// Notes that a znode may not be read, without which it is unknown whether the hosts have converged.
-    fn deny_hosts(&mut self, path: ZnodePath) {
-        self.denied.push(path.clone());
-        self.denied_hosts.push(path);
-    }
-
-    /// Takes the roster and the rollout. Only the roster shows that a host is missing, or has vanished during a deploy.
-    fn take_fleet(&mut self, live: &LiveTree, hosts: &ZnodePath) {
+    /// Takes the roster and the rollout.
+    fn take_fleet(&mut self, live: &LiveTree) {
         self.fleet = Some(Fleet::of(live));
-        let unread = |path| {
-            live.find(&ZnodePath::fixed(path))
-                .into_iter()
-                .flat_map(|id| live.unread_from(id))
-        };
-        for id in unread(ROSTER_PATH) {
-            let path = live.path(id);
-            let is_online = path.as_str() != ROSTER_PATH && live.find(&hosts.join(live.name(id))).is_some();
-            if is_online {
-                self.denied.push(path);
-            } else {
-                self.deny_hosts(path);
+        for path in [ROSTER_PATH, ROLLOUT_PATH] {
+            if let Some(top) = live.find(&ZnodePath::fixed(path)) {
+                self.denied.extend(live.unread_from(top).map(|id| live.path(id)));
             }
         }
-        self.denied.extend(unread(ROLLOUT_PATH).map(|id| live.path(id)));
+    }
+
+    fn known_state(&self) -> Option<&ClusterState> {
+        self.state.as_ref()?.state()
     }
 
     fn take(&mut self, read: &Read, found: Found, hosts: &HostsPath) -> Result<(), Fault> {
@@ -326,7 +314,7 @@ impl OwnNodes {
             }
             (_, Found::Children(names)) if is_hosts => self.names = names,
             (STATE_PATH, Found::Data(data, stat)) => {
-                self.state = StateReading::new(&data, stat.data_version(), Zxid(stat.czxid));
+                self.state = Some(StateReading::new(&data, stat.data_version(), Zxid(stat.czxid)));
             }
             (ROOTS_PATH, Found::Data(data, stat)) => self.roots = Some((data, stat.data_version())),
             (HISTORY_PATH, Found::Children(names)) => self.history = numbers(&names),
@@ -342,12 +330,12 @@ impl OwnNodes {
     /// Assembles the state once everything was taken.
     fn finish(&mut self) {
         let roots = self.roots.take();
-        let is_absent = self.state == StateReading::Absent;
+        let is_absent = self.state.is_none();
         self.is_state_gone = is_absent && (roots.is_some() || self.history.is_some());
-        let has_deployed = self.state.state().is_some_and(|state| state.commit.is_some());
+        let has_deployed = self.known_state().is_some_and(|state| state.commit.is_some());
         self.is_history_gone &= has_deployed;
         let roots = roots.as_ref().map(|(data, version)| (&data[..], *version));
-        self.state = std::mem::take(&mut self.state).with_roots(roots);
+        self.state = self.state.take().map(|state| state.with_roots(roots));
     }
 }
 
@@ -369,21 +357,22 @@ impl Exchange for ReadCluster {
                     step
                 }
                 Ok(answer) => {
-                    if let Err(Fault::Refused {
-                        path,
-                        cause: OpFault::NoAuth,
-                        ..
-                    }) = &answer
-                    {
-                        self.hosts[place].is_unread = true;
-                        let path = ZnodePath::spelled(path);
-                        if !self.own.denied_hosts.contains(&path) {
-                            self.own.deny_hosts(path);
-                        }
-                    }
                     // A link to nowhere or to an unreadable znode must not fail the reading: `--force` passes such a host.
-                    let value = answer.ok().and_then(Result::ok);
-                    self.hosts[place].version = value.as_ref().map(|value| self.linked(value));
+                    self.hosts[place].version = match answer {
+                        Ok(Ok(value)) => Observed::Known(Some(self.linked(&value))),
+                        Err(Fault::Refused {
+                            path,
+                            cause: OpFault::NoAuth,
+                            ..
+                        }) => {
+                            let path = ZnodePath::spelled(&path);
+                            if !self.own.denied.contains(&path) {
+                                self.own.denied.push(path.clone());
+                            }
+                            RecordFault::Denied(path).into()
+                        }
+                        Ok(Err(_)) | Err(_) => Observed::Known(None),
+                    };
                     self.follow(link.into_followed(), linked, now)
                 }
             },

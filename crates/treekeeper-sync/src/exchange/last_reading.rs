@@ -10,11 +10,17 @@ use crate::model::cluster::ClusterReading;
 use crate::operation::CommitAnswer;
 
 /// An operation's latest reading of the cluster.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct LastReading {
     /// The number of the connection on which the reading began.
     connection: u64,
     cluster: ClusterReading,
+}
+
+impl Default for LastReading {
+    fn default() -> LastReading {
+        LastReading::new(0, &ClusterReading::never_synced())
+    }
 }
 
 impl LastReading {
@@ -23,7 +29,7 @@ impl LastReading {
         let cluster = ClusterReading {
             hosts_node: cluster.hosts_node.clone(),
             state: cluster.state.clone(),
-            ..ClusterReading::default()
+            ..ClusterReading::never_synced()
         };
         LastReading { connection, cluster }
     }

@@ -67,25 +67,6 @@ impl Replica {
             .map(drop)
     }
 
-    /// Returns the heals of the last hour, including those of the previous leader.
-    pub async fn heals<C: Client>(
-        &mut self,
-        client: &C,
-        now: Moment,
-        time: Timestamp,
-    ) -> Result<&mut Heals, C::Error> {
-        Ok(match &mut self.heals {
-            Some(heals) => heals,
-            unread => {
-                let left = client.get(HEALS_PATH).await?;
-                unread.insert(
-                    left.map(|left| Heals::inherited(&left.data, now, time))
-                        .unwrap_or_default(),
-                )
-            }
-        })
-    }
-
     /// Stores heals for the next leader. Call it before healing: this daemon may die in between.
     pub async fn keep_heals<C: Client>(
         client: &C,

@@ -99,8 +99,8 @@ impl Turn {
         Step::End(Ok(Some(LockHeld {
             held_for: holder
                 .as_ref()
-                .filter(|holder| !holder.is_hidden)
-                .map_or(Duration::ZERO, |holder| self.age(holder.created_ms, now)),
+                .and_then(|holder| holder.stat.known().ok())
+                .map_or(Duration::ZERO, |stat| self.age(stat.created_ms, now)),
             holder,
             waited: self.wait,
         })))

@@ -121,8 +121,7 @@ impl HostRules {
 
     /// Returns the expected hosts that have no node.
     fn missing(&self, reading: &ClusterReading, now: Timestamp) -> Vec<MissingHost> {
-        let (nothing, unknown) = (Fleet::default(), RosterEntry::default());
-        let roster = &reading.fleet.as_ref().unwrap_or(&nothing).roster;
+        let unknown = RosterEntry::default();
         let there: BTreeSet<&str> = reading.hosts.iter().map(|host| host.name.as_str()).collect();
         let missing = |(name, known): (&String, &RosterEntry)| {
             let is_missing = !there.contains(name.as_str()) && known.drained.is_none();
@@ -137,11 +136,15 @@ impl HostRules {
             Expected::Seen { missing_after } => {
                 let waited_for =
                     |(_, known): &(&String, &RosterEntry)| !is_given_up(known, *missing_after, now);
-                roster.iter().filter(waited_for).filter_map(missing).collect()
+                roster(reading).filter(waited_for).filter_map(missing).collect()
             }
             Expected::Listed(hosts) => {
-                let known = |name| (name, roster.get(name).unwrap_or(&unknown));
-                hosts.iter().map(known).filter_map(missing).collect()
+                let entry = |name: &str| reading.fleet.as_ref()?.entry(name);
+                hosts
+                    .iter()
+                    .map(|name| (name, entry(name).unwrap_or(&unknown)))
+                    .filter_map(missing)
+                    .collect()
             }
         }
     }
@@ -218,11 +221,11 @@ fn in_service(reading: &ClusterReading) -> impl Iterator<Item = (&String, &Roste
 }
 
 fn roster(reading: &ClusterReading) -> impl Iterator<Item = (&String, &RosterEntry)> {
-    reading.fleet.iter().flat_map(|fleet| &fleet.roster)
+    reading.fleet.iter().flat_map(Fleet::entries)
 }
 
 fn is_drained(host: &Host, reading: &ClusterReading) -> bool {
-    let known = reading.fleet.as_ref().and_then(|it| it.roster.get(&host.name));
+    let known = reading.fleet.as_ref().and_then(|it| it.entry(&host.name));
     known.is_some_and(|known| known.drained.is_some())
 }
 
@@ -256,6 +259,7 @@ pub(super) fn lagging<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Observed;
     use crate::model::cluster::{Drained, HostsNode};
     use crate::model::{DataVersion, Text};
 
@@ -265,10 +269,11 @@ mod tests {
     /// Returns a cluster with these hosts, and a roster of names, each with when it was missed or `drained`.
     fn cluster(there: &[(&str, &str)], roster: &[(&str, &str)]) -> ClusterReading {
         let host = |(name, role): &(&str, &str)| Host {
-            name: (*name).to_owned(),
             role: Some((*role).to_owned()),
-            version: Some(ClusterVersion::Text(Text::from(COMMIT))),
-            ..Host::default()
+            ..Host::new(
+                *name,
+                Observed::Known(Some(ClusterVersion::Text(Text::from(COMMIT)))),
+            )
         };
         let known = |(name, note): &(&str, &str)| {
             let known = RosterEntry {
@@ -285,11 +290,8 @@ mod tests {
         ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
             hosts: there.iter().map(host).collect(),
-            fleet: Some(Fleet {
-                roster: roster.iter().map(known).collect(),
-                ..Fleet::default()
-            }),
-            ..ClusterReading::default()
+            fleet: Some(Fleet::of_hosts(roster.iter().map(known))),
+            ..ClusterReading::never_synced()
         }
     }
 

@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 
 use super::{Command, Ending, Refusal};
-use crate::model::cluster::FailedDeploy;
-use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StateReading, StopNote};
+use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StopNote};
+use crate::model::cluster::{FailedDeploy, StateNode};
 use crate::model::secret::masked_text;
 use crate::model::{
-    ClusterVersion, DataVersion, Properties, Revision, Text, Value, ZnodePath, encode, json_value, utc,
-    write_json,
+    ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
+    utc, write_json,
 };
 use crate::operation::Op;
 
@@ -80,8 +80,8 @@ fn is_stopped(cluster: &ClusterReading) -> bool {
 
 fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
     match &cluster.state {
-        StateReading::Present(state, _) => Some(state.clone()),
-        StateReading::Absent | StateReading::Unreadable(_) => None,
+        Observed::Known(StateNode::Present(state, _)) => Some(state.clone()),
+        Observed::Known(StateNode::Absent) | Observed::Unreadable { .. } => None,
     }
 }
 
@@ -262,7 +262,7 @@ fn write(
             ops.push(Op::Create(hosts, encode(&properties).unwrap_or_default()));
         }
     }
-    if let (Some(state), StateReading::Present(_, read)) = (state, &cluster.state) {
+    if let (Some(state), Observed::Known(StateNode::Present(_, read))) = (state, &cluster.state) {
         let read: DataVersion = *read;
         ops.push(Op::Set(ZnodePath::fixed(STATE_PATH), state.to_bytes(), read));
     }

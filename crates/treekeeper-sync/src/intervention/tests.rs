@@ -5,8 +5,8 @@ use std::fmt::Write;
 use insta::assert_snapshot;
 
 use super::*;
-use crate::model::cluster::{ClusterState, HostsNode, LockStyle, StateReading, StopNote};
-use crate::model::{DataVersion, Revision, Zxid};
+use crate::model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
+use crate::model::{DataVersion, Observed, Revision, Zxid};
 use crate::operation::FailureKind;
 
 const AT: &str = "2026-01-02T03:04:05Z";
@@ -64,7 +64,7 @@ impl Cluster {
             )
         };
         let state = match &self.state {
-            None => StateReading::Absent,
+            None => Observed::Known(StateNode::Absent),
             Some(state) => StateReading::new(&state.to_bytes(), DataVersion(3), Zxid(1)),
         };
         Answer::Cluster(Box::new(ClusterReading {
@@ -74,7 +74,7 @@ impl Cluster {
             history: None,
             denied: Vec::new(),
             is_state_gone: false,
-            ..ClusterReading::default()
+            ..ClusterReading::never_synced()
         }))
     }
 }

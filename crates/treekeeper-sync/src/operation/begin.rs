@@ -42,7 +42,7 @@ impl Operation {
             clock: Clock::default(),
             output: EventLog::default(),
             receipt: Receipt::default(),
-            cluster: ClusterReading::default(),
+            cluster: ClusterReading::never_synced(),
             stop_seen: None,
             commit: Resolved::default(),
             files: Files::default(),

@@ -28,7 +28,7 @@ impl LockHeld {
     /// Returns whether the holder is on this session.
     pub fn is_held_by(&self, session: i64) -> bool {
         let holder = self.holder.as_ref();
-        holder.is_some_and(|holder| holder.session == Some(session))
+        holder.is_some_and(|holder| holder.session() == Some(session))
     }
 
     /// Returns the next step. A treekeeper that took the lock recently is still working, so its lock should not be
@@ -36,9 +36,7 @@ impl LockHeld {
     pub fn remedy(&self) -> Remedy {
         match &self.holder {
             None => Retry::AtOnce.into(),
-            Some(holder) if holder.session.is_none() && !holder.is_hidden => {
-                CandidateRemedy::Break(holder.path.clone()).into()
-            }
+            Some(holder) if holder.is_persistent() => CandidateRemedy::Break(holder.path.clone()).into(),
             Some(holder) if holder.syncer().is_some() && self.held_for < OLD => CandidateRemedy::Await.into(),
             Some(holder) => CandidateRemedy::AwaitOrBreak(holder.path.clone()).into(),
         }
@@ -62,18 +60,18 @@ impl fmt::Display for LockHeld {
 }
 
 fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for: Duration) -> fmt::Result {
-    if let (Some(syncer), Some(_)) = (holder.syncer(), holder.session) {
+    if let (Some(syncer), Some(_)) = (holder.syncer(), holder.session()) {
         let by = printable(&syncer.by);
         return write!(formatter, "{by} (pid {}) for {}", syncer.pid, Span(held_for));
     }
     let (path, data) = (printable(&holder.path), quoted(&holder.data));
-    match holder.session {
+    match holder.session() {
         Some(session) => write!(
             formatter,
             "{path} (session 0x{session:x}, data {data}) for {}",
             Span(held_for)
         ),
-        None if holder.is_hidden => write!(formatter, "{path}, which cannot be read"),
+        None if holder.stat.fault().is_some() => write!(formatter, "{path}, which cannot be read"),
         None => write!(
             formatter,
             "{path}, created manually (not ephemeral, so it will never expire; data {data})"
@@ -98,19 +96,21 @@ impl fmt::Display for Span {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::lock_queue::Queue;
+    use crate::model::Observed;
+    use crate::model::lock_queue::{CandidateStat, Queue};
 
     fn said(data: &str, session: Option<i64>, seconds: u64) -> String {
         let held = LockHeld {
             holder: Some(Contender {
-                is_hidden: false,
                 queue: Queue::Kazoo,
                 path: "/hosts-lock/a__lock__0000000001".to_owned(),
                 data: data.to_owned(),
-                session,
-                created_ms: 0,
-                czxid: 1,
-                data_version: 0,
+                stat: Observed::Known(CandidateStat {
+                    session,
+                    created_ms: 0,
+                    czxid: 1,
+                    data_version: 0,
+                }),
             }),
             held_for: Duration::from_secs(seconds),
             waited: Duration::ZERO,

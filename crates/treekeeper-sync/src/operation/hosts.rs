@@ -58,10 +58,7 @@ impl Operation {
             _ => None,
         });
         let note = |host: &MissingHost| {
-            let known = fleet
-                .roster
-                .get(&host.name)
-                .filter(|known| known.missed.is_none())?;
+            let known = fleet.entry(&host.name).filter(|known| known.missed.is_none())?;
             let missed = RosterEntry {
                 missed: Some(now.clone()),
                 ..known.clone()

@@ -10,9 +10,9 @@ use super::{
     Absent, CheckOutcome, Commitment, Denial, Failure, Goal, Op, OpFault, Operation, OperationStep, Outcome,
     Refusal, Request, ServerCheckAnswer, Timestamp, Transaction,
 };
-use crate::model::cluster::{ClusterReading, HostsNode, LockStyle, StateReading};
+use crate::model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
 use crate::model::lock_queue::Queue;
-use crate::model::{DataVersion, ZnodePath, Zxid};
+use crate::model::{DataVersion, Observed, ZnodePath, Zxid};
 use crate::plan::{self, Change, Plan};
 
 /// The transactions of a server-side dry run, and its result.
@@ -208,13 +208,14 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
         history: read.history.or_else(|| Some(BTreeSet::new())),
         edits: read.edits,
         denied: read.denied,
-        denied_hosts: read.denied_hosts,
         is_state_gone: false,
         is_history_gone: false,
         hosts_path: read.hosts_path,
         other_hosts: read.other_hosts,
         state: match (read.state, state) {
-            (StateReading::Absent, Some(data)) => empty_roots(StateReading::new(data, new, Zxid(0))),
+            (Observed::Known(StateNode::Absent), Some(data)) => {
+                empty_roots(StateReading::new(data, new, Zxid(0)))
+            }
             (other, _) => empty_roots(other),
         },
     }

@@ -19,10 +19,12 @@ use std::collections::VecDeque;
 use super::*;
 use crate::gate::{HostRules, Policy, Relation};
 use crate::layer::LayerLimits;
-use crate::model::cluster::{ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateReading};
+use crate::model::cluster::{
+    ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateNode, StateReading,
+};
 use crate::model::history::Entry;
 use crate::model::secret::SecretNames;
-use crate::model::{Bump, ClusterVersion, Intent, LiveNode, LiveTree, Overlay, Text, Tree, Zxid};
+use crate::model::{Bump, ClusterVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Text, Tree, Zxid};
 use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::remedies::{Command, sentence, sentences};
 use crate::treefile::{ParseLimits, SourceFile};
@@ -335,11 +337,11 @@ fn cluster(hosts: &str, state: ClusterState) -> ClusterReading {
     ClusterReading {
         hosts_node: Some(HostsNode::new(hosts.as_bytes(), DataVersion(3))),
         hosts: Vec::new(),
-        state: StateReading::Present(Box::new(state), DataVersion(5)),
+        state: Observed::Known(StateNode::Present(Box::new(state), DataVersion(5))),
         history: Some([3, 4].into()),
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     }
 }
 
@@ -396,11 +398,10 @@ fn held(candidates: &[&str]) -> LockAnswer {
 }
 
 fn host(name: &str, version: &str) -> Host {
-    Host {
-        name: name.to_owned(),
-        version: Some(ClusterVersion::Text(Text::from(version))),
-        ..Host::default()
-    }
+    Host::new(
+        name,
+        Observed::Known(Some(ClusterVersion::Text(Text::from(version)))),
+    )
 }
 
 /// Returns a live tree of these nodes, parents first, all at data version 7.

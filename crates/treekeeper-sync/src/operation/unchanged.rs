@@ -10,8 +10,8 @@ use super::encrypted::is_reencrypted;
 use super::transaction::is_pinned_at;
 use super::{Commitment, Goal, Mode, Op, Operation, OperationStep, Request, Transaction};
 use crate::gate::Relation;
-use crate::model::cluster::{ClusterState, HostsNode, StateReading};
-use crate::model::{Bump, ClusterVersion, DataVersion, Intent, Revision};
+use crate::model::cluster::{ClusterState, HostsNode, StateNode};
+use crate::model::{Bump, ClusterVersion, DataVersion, Intent, Observed, Revision};
 use crate::plan::Plan;
 
 /// Returns whether `/hosts`, which names no commit now, named the deployed commit or none before the batches began.
@@ -126,13 +126,13 @@ impl Operation {
             return true;
         };
         match &self.cluster.state {
-            StateReading::Present(state, _) => {
+            Observed::Known(StateNode::Present(state, _)) => {
                 let is_whole = self.cluster.state.is_whole() && !self.cluster.is_history_gone;
                 state.commit.as_ref() == Some(&named) && is_whole
             }
             // A tree that zc.zkdeployment manages has no state, and is left alone at an equal version.
-            StateReading::Absent => !self.cluster.is_state_gone && !self.options.was_synced,
-            StateReading::Unreadable(_) => true,
+            Observed::Known(StateNode::Absent) => !self.cluster.is_state_gone && !self.options.was_synced,
+            Observed::Unreadable { .. } => true,
         }
     }
 

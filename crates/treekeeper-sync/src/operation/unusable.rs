@@ -2,10 +2,10 @@
 
 use super::Failure;
 use crate::code::Code;
-use crate::model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateReading};
+use crate::model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateNode};
 use crate::model::protect::Glob;
-use crate::model::quoted;
 use crate::model::remedy::Fix;
+use crate::model::{Observed, quoted};
 
 pub(super) fn unusable_hosts(cluster: &ClusterReading, fault: &HostsFault) -> Failure {
     let was_synced = cluster.state.state().is_some_and(|state| state.generation > 0);
@@ -34,12 +34,12 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
         return Some(failure.with_remedy(Fix::ShrinkHostsData));
     }
     match &cluster.state {
-        StateReading::Unreadable(reason) => Some(
-            Failure::new(format!("cannot read /treekeeper/state: {reason}"))
+        Observed::Unreadable { fault, .. } => Some(
+            Failure::new(fault.failed_read())
                 .with_code(Code::STATE_UNREADABLE)
                 .with_remedy(Fix::RepairState),
         ),
-        StateReading::Present(state, _) => {
+        Observed::Known(StateNode::Present(state, _)) => {
             // Invalid globs must not be treated as no protection.
             let bad = state.protected.iter().find(|text| Glob::parse(text).is_err())?;
             Some(
@@ -51,6 +51,6 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
                 .with_remedy(Fix::CorrectProtectedGlob),
             )
         }
-        StateReading::Absent => None,
+        Observed::Known(StateNode::Absent) => None,
     }
 }

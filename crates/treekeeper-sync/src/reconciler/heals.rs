@@ -52,8 +52,8 @@ impl ZnodeHeals {
 
 /// The stored form of the heals, for the next leader. It omits the reverted data, which may be secret and could be
 /// guessed from a hash.
-#[derive(Serialize, Deserialize)]
-struct StoredHeals {
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredHeals {
     commit: Option<Revision>,
     /// Each znode, the number of its heals, and when the last one was.
     healed: Vec<(ZnodePath, usize, Timestamp)>,
@@ -89,13 +89,11 @@ impl HealScope {
 }
 
 impl Heals {
-    /// Parses the heals that the previous leader stored in [`HEALS_PATH`]. Invalid data yields no heals.
+    /// Returns the heals that the previous leader stored in [`HEALS_PATH`].
     ///
     /// `clock` is the wall-clock time at `now`.
-    pub fn inherited(data: &[u8], now: Moment, clock: Timestamp) -> Heals {
-        let Ok(StoredHeals { commit, healed }) = serde_json::from_slice(data) else {
-            return Heals::default();
-        };
+    pub fn inherited(stored: &StoredHeals, now: Moment, clock: Timestamp) -> Heals {
+        let StoredHeals { commit, healed } = stored.clone();
         let known = healed.into_iter().filter_map(|(path, count, at)| {
             let age = Duration::try_from(clock.duration_since(at)).unwrap_or_default();
             (age < REMEMBERED && count > 0).then(|| {
@@ -146,9 +144,9 @@ impl Heals {
             .retain(|path, _| !changed.contains(path) && plan.acls.change_at(path).is_none());
     }
 
-    /// Returns the contested znodes in the data of [`HEALS_PATH`], which are no longer healed.
-    pub fn contested(data: &[u8], clock: Timestamp) -> Vec<ZnodePath> {
-        let healed = Heals::inherited(data, Moment::ZERO, clock).done.into_iter();
+    /// Returns the contested znodes among the stored heals, which are no longer healed.
+    pub fn contested(stored: &StoredHeals, clock: Timestamp) -> Vec<ZnodePath> {
+        let healed = Heals::inherited(stored, Moment::ZERO, clock).done.into_iter();
         healed
             .filter(|(_, healed)| healed.is_contested())
             .map(|(path, _)| path)
@@ -256,7 +254,7 @@ mod tests {
         let kept = heals.to_bytes(s(40), clock(40));
         insta::assert_snapshot!(String::from_utf8_lossy(&kept), @r#"{"commit":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","healed":[["/a",2,"1970-01-12T13:47:10Z"],["/b",1,"1970-01-12T13:46:40Z"]]}"#);
         // It starts at 100, and its time with it.
-        let inherit = |at| Heals::inherited(&kept, Moment::ZERO, clock(at));
+        let inherit = |at| Heals::inherited(&serde_json::from_slice(&kept).unwrap(), Moment::ZERO, clock(at));
         let mut next = inherit(100);
         assert_eq!(turn(&mut next, &found, 1), (1, 1, 0, Some(230)), "one is due");
         // The previous leader did not store the reverted change, so this change may be the same.
@@ -269,7 +267,11 @@ mod tests {
             "an hour later"
         );
         assert_eq!(
-            turn(&mut Heals::inherited(b"?", s(0), clock(0)), &found, 0),
+            turn(
+                &mut Heals::inherited(&StoredHeals::default(), s(0), clock(0)),
+                &found,
+                0
+            ),
             (2, 0, 0, None)
         );
         next = inherit(100);

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{FORMAT, SCHEMA, Snapshot};
-use crate::model::cluster::{ClusterReading, Host, HostsNode, StateReading};
+use crate::model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
 use crate::model::{
-    ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Redaction, Text, Tree, Value, ZnodePath, Zxid,
-    json_value, printable, write_json,
+    ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Observed, Redaction, Text, Tree, Value,
+    ZnodePath, Zxid, json_value, printable, write_json,
 };
 
 /// Why a file is not a snapshot that this release reads; safe to print.
@@ -140,11 +140,11 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
     let mut reading = ClusterReading {
         hosts_node: None,
         hosts: Vec::new(),
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     };
     if *top.get("hosts")? != Value::Null {
         let hosts = Fields::new(top.get("hosts")?, "hosts")?;
@@ -154,10 +154,11 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         for item in hosts.list("hosts")? {
             let host = Fields::new(item, "a host")?;
             reading.hosts.push(Host {
-                name: host.text("name")?,
-                version: host.find("version").map(ClusterVersion::from_value),
                 error: host.find("error").and_then(text),
-                ..Host::default()
+                ..Host::new(
+                    host.text("name")?,
+                    Observed::Known(host.find("version").map(ClusterVersion::from_value)),
+                )
             });
         }
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Snapshot;
-use crate::model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateReading};
+use crate::model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
 use crate::model::{
-    ClusterVersion, DataVersion, DesiredNode, DesiredTree, HashKey, LiveNode, LiveTree, Redaction, Revision,
-    RootScope, Text, Tree, ZnodePath, Zxid,
+    ClusterVersion, DataVersion, DesiredNode, DesiredTree, HashKey, LiveNode, LiveTree, Observed, Redaction,
+    Revision, RootScope, Text, Tree, ZnodePath, Zxid,
 };
 use crate::plan::{Change, DiffOptions, diff};
 
@@ -55,16 +55,17 @@ fn cluster() -> ClusterReading {
     ClusterReading {
         hosts_node: Some(HostsNode::new(b"{\"version\":null,\"other\":1}", DataVersion(5))),
         hosts: vec![Host {
-            name: "web-1".to_owned(),
-            version: Some(ClusterVersion::Text(Text::from("old"))),
             error: Some("no \"space\"\u{202e}".to_owned()),
-            ..Host::default()
+            ..Host::new(
+                "web-1",
+                Observed::Known(Some(ClusterVersion::Text(Text::from("old")))),
+            )
         }],
-        state: StateReading::Present(Box::new(state), DataVersion(2)),
+        state: Observed::Known(StateNode::Present(Box::new(state), DataVersion(2))),
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     }
 }
 
@@ -126,11 +127,11 @@ fn what_was_written_is_read() {
     let never = ClusterReading {
         hosts_node: None,
         hosts: Vec::new(),
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     };
     let empty = Snapshot {
         cluster: never.clone(),

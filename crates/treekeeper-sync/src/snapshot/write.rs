@@ -65,7 +65,7 @@ fn hosts(cluster: &ClusterReading, out: &mut String) {
     for (place, host) in cluster.hosts.iter().enumerate() {
         out.push_str(if place > 0 { ",\n" } else { "\n" });
         out.push_str(&format!("{{\"name\": {}", string(&host.name)));
-        if let Some(version) = &host.version {
+        if let Some(version) = host.known_version() {
             out.push_str(&format!(", \"version\": {}", version_json(version)));
         }
         if let Some(error) = &host.error {

@@ -43,7 +43,8 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
         "treekeeper-core",
         &[
             ("explain", 0),
-            ("promotion", 2),
+            ("promotion", 1),
+            ("observation", 2),
             ("report", 3),
             ("notification", 4),
             ("controller", 4),

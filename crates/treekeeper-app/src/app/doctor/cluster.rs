@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use treekeeper_core::model::cluster::{ClusterReading, HostsPath, LockStyle, StateReading};
+use treekeeper_core::model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{ZnodePath, listed, printable};
+use treekeeper_core::model::{Observed, ZnodePath, listed, printable};
 use treekeeper_core::operation::Restricted;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::Finding;
@@ -47,43 +47,48 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         );
     }
     match &cluster.state {
-        StateReading::Unreadable(reason) => Finding::fail(
+        Observed::Unreadable { fault, .. } if fault.is_denied() => Finding::fail(
             "cluster",
-            format!("cannot read /treekeeper/state: {reason}"),
+            fault.to_string(),
+            "grant read permission to treekeeper's identity",
+        ),
+        Observed::Unreadable { fault, .. } => Finding::fail(
+            "cluster",
+            fault.to_string(),
             "use the release that wrote it, or a newer one",
         ),
-        StateReading::Absent if cluster.is_state_gone => Finding::warning(
+        Observed::Known(StateNode::Absent) if cluster.is_state_gone => Finding::warning(
             "cluster",
             "/treekeeper/state is missing, so the deployed commit is unknown",
             "run `treekeeper sync` to recreate it",
         ),
-        StateReading::Absent if cluster.hosts_node.is_some() => Finding::ok(
+        Observed::Known(StateNode::Absent) if cluster.hosts_node.is_some() => Finding::ok(
             "cluster",
             format!(
                 "{} exists but was never synced by treekeeper: the first sync adopts it",
                 cluster.hosts_path
             ),
         ),
-        StateReading::Absent => Finding::ok(
+        Observed::Known(StateNode::Absent) => Finding::ok(
             "cluster",
             "never synced: the first sync creates the znodes it needs",
         ),
-        StateReading::Present(..) if cluster.state.is_applying() => Finding::warning(
+        Observed::Known(StateNode::Present(..)) if cluster.state.is_applying() => Finding::warning(
             "cluster",
             "a sync is incomplete",
             "run `treekeeper sync` to finish it",
         ),
-        StateReading::Present(state, _) if state.roots_version.is_none() => Finding::warning(
+        Observed::Known(StateNode::Present(state, _)) if state.roots_version.is_none() => Finding::warning(
             "cluster",
             "/treekeeper/roots is missing, so the managed znodes are unknown",
             "run `treekeeper sync` to recreate it",
         ),
-        StateReading::Present(..) if cluster.is_history_gone => Finding::warning(
+        Observed::Known(StateNode::Present(..)) if cluster.is_history_gone => Finding::warning(
             "cluster",
             "/treekeeper/history is missing, so earlier deployments are unknown",
             "run `treekeeper sync` to recreate it",
         ),
-        StateReading::Present(state, _) => Finding::ok(
+        Observed::Known(StateNode::Present(state, _)) => Finding::ok(
             "cluster",
             format!("the state is readable and manages {}", roots(state.roots.len())),
         ),
@@ -127,12 +132,17 @@ pub fn reach(reach: &PermissionCheck, hosts: &HostsPath, managed: usize) -> Find
     )
 }
 
-/// Reports the hosts and roster entries that ACLs hide.
-pub fn unread_hosts(cluster: &ClusterReading) -> Option<Finding> {
+/// Reports the hosts and roster entries that are denied or damaged.
+pub fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
+    let fix = if cluster.host_faults().iter().any(|fault| fault.is_denied()) {
+        "grant read permission to treekeeper's identity"
+    } else {
+        "restart the agent of that host, or delete the znode"
+    };
     Some(Finding::fail(
         "hosts",
-        cluster.hosts_unknown()?,
-        "grant read permission to treekeeper's identity; until then, the hosts do not count as converged",
+        cluster.host_fault_summary()?,
+        format!("{fix}; until then, the hosts do not count as converged"),
     ))
 }
 
@@ -243,7 +253,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
     let is_taken = |queue: &Queue| Queue::of(ours).contains(queue);
     let by_hand: Vec<String> = contenders
         .iter()
-        .filter(|contender| contender.session.is_none() && !contender.is_hidden)
+        .filter(|contender| contender.is_persistent())
         .map(|contender| treekeeper_core::model::printable(&contender.path).into_owned())
         .collect();
     if !by_hand.is_empty() {
@@ -282,6 +292,9 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_core::model::RecordFault;
+    use treekeeper_core::model::cluster::StateReading;
+    use treekeeper_core::model::lock_queue::CandidateStat;
     use treekeeper_core::operation::{Denial, Right};
 
     use super::*;
@@ -301,7 +314,7 @@ mod tests {
             history: None,
             denied: Vec::new(),
             is_state_gone: false,
-            ..ClusterReading::default()
+            ..ClusterReading::never_synced()
         }
     }
 
@@ -312,16 +325,16 @@ mod tests {
         change(&mut state);
         cluster(
             Some("{\"version\":\"v\"}"),
-            StateReading::Present(Box::new(state), DataVersion(0)),
+            Observed::Known(StateNode::Present(Box::new(state), DataVersion(0))),
         )
     }
 
     #[test]
     fn the_cluster_is_judged() {
-        insta::assert_snapshot!(line(state(&cluster(None, StateReading::Absent))), @"Ok: never synced: the first sync creates the znodes it needs");
-        insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), StateReading::Absent))), @"Ok: /hosts exists but was never synced by treekeeper: the first sync adopts it");
-        insta::assert_snapshot!(line(state(&cluster(Some("raw"), StateReading::Absent))), @"Fail: /hosts holds data that is not a JSON object | if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
-        let unreadable = StateReading::Unreadable("its schema is 9".to_owned());
+        insta::assert_snapshot!(line(state(&cluster(None, Observed::Known(StateNode::Absent)))), @"Ok: never synced: the first sync creates the znodes it needs");
+        insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), Observed::Known(StateNode::Absent)))), @"Ok: /hosts exists but was never synced by treekeeper: the first sync adopts it");
+        insta::assert_snapshot!(line(state(&cluster(Some("raw"), Observed::Known(StateNode::Absent)))), @"Fail: /hosts holds data that is not a JSON object | if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
+        let unreadable = RecordFault::damaged("/treekeeper/state", "its schema is 9").into();
         insta::assert_snapshot!(line(state(&cluster(None, unreadable))), @"Fail: cannot read /treekeeper/state: its schema is 9 | use the release that wrote it, or a newer one");
         insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and manages 0 top-level znodes");
         insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate it");
@@ -354,20 +367,21 @@ mod tests {
         let recorded = synced(|_| {});
         insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, like earlier syncs");
         insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock"#);
-        let never = cluster(None, StateReading::Absent);
+        let never = cluster(None, Observed::Known(StateNode::Absent));
         insta::assert_snapshot!(line(lock_style(&never, LockStyle::Kazoo)), @"Ok: kazoo");
         let zktools = LockStyle::Zktools;
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools])), @"Ok: no other syncer found");
         insta::assert_snapshot!(line(syncers(zktools, &[], vec![Queue::Zktools, Queue::Kazoo])), @r#"Warning: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
         let contender = |session, data: &str| Contender {
-            is_hidden: false,
             queue: Queue::Zktools,
             path: "/ZktoolsLocks/,hosts/x".to_owned(),
             data: data.to_owned(),
-            session,
-            created_ms: 0,
-            czxid: 1,
-            data_version: 0,
+            stat: Observed::Known(CandidateStat {
+                session,
+                created_ms: 0,
+                czxid: 1,
+                data_version: 0,
+            }),
         };
         insta::assert_snapshot!(line(syncers(zktools, &[contender(Some(1), "0")], Vec::new())), @"Warning: another syncer is active: /ZktoolsLocks/,hosts/x | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
         insta::assert_snapshot!(line(syncers(zktools, &[contender(None, "0")], Vec::new())), @"Fail: /ZktoolsLocks/,hosts/x was created manually and never expires | `treekeeper lock show` lists it; if it is no longer needed, remove it with `lock break`");

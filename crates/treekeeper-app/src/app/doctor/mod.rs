@@ -11,6 +11,8 @@ mod verdict;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::controller::store::status;
 use treekeeper_core::layer::{self, Rules};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
@@ -18,7 +20,7 @@ use treekeeper_core::model::hardening::Hardening;
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::model::{DesiredTree, printable};
-use treekeeper_core::operation::{Depth, KnownCommits, Timestamp};
+use treekeeper_core::operation::{KnownCommits, Timestamp};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::{Finding, Level};
 use treekeeper_core::report::remedies::{Command, sentence, sentences};
@@ -173,8 +175,8 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         session.timeout(),
     ));
     let looked = look(subject, &options, &session, &mut findings).await;
-    if let Err(error) = looked {
-        findings.push(finding_of("session", &error.into()));
+    if let Err(problem) = looked {
+        findings.push(finding_of("session", &problem));
     }
     session.close().await;
     findings.push(large_requests(subject.transaction_bytes_max, &options).await);
@@ -187,7 +189,7 @@ async fn look(
     options: &SessionOptions,
     session: &Session,
     findings: &mut Vec<Finding>,
-) -> Result<(), ZkError> {
+) -> Result<(), Problem> {
     if options.is_authenticated() {
         findings.push(verdict::identity(zk::identities(session).await));
     }
@@ -200,25 +202,33 @@ async fn look(
         Err(error @ ZkError::LocalSessions) => findings.push(finding_of("ephemerals", &error.into())),
         other => other?,
     }
-    let mut cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let rules = ServiceRules {
+        lock: subject.lock,
+        ..ServiceRules::default()
+    };
+    let mut observation = status::observe(session, &rules).await?;
     if let Some(memory) = &subject.memory {
-        memory.compare(&mut cluster);
+        memory.compare(&mut observation.cluster);
     }
-    findings.push(cluster::state(&cluster));
+    let cluster = &observation.cluster;
+    findings.push(cluster::state(cluster));
+    for fault in observation.record_faults() {
+        findings.push(finding_of("records", &fault.into()));
+    }
     let generation = cluster.state.state().map(|state| state.generation);
     let rewound = subject.memory.as_ref().zip(generation);
     let rewound = rewound.and_then(|(memory, generation)| memory.look(generation, false));
     findings.extend(rewound.map(cluster::rewound));
-    let mut managed = cluster::managed(&cluster);
+    let mut managed = cluster::managed(cluster);
     managed.extend(subject.roots.iter().cloned());
     managed.sort();
     managed.dedup();
-    findings.extend(permissions(subject, session, &cluster, &managed).await?);
+    findings.extend(permissions(subject, session, cluster, &managed).await?);
     let places = [&[ZnodePath::root()][..], &managed].concat();
     findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
     findings.push(quotas(options, session.chroot(), &managed).await);
     let contenders = zk::contenders(session, LockStyle::Both).await?;
-    findings.push(cluster::lock_style(&cluster, subject.lock));
+    findings.push(cluster::lock_style(cluster, subject.lock));
     findings.push(cluster::syncers(
         subject.lock,
         &contenders,
@@ -261,9 +271,7 @@ async fn permissions(
     } else {
         cluster::reach(&reach, &cluster.hosts_path, managed.len())
     });
-    findings.extend(cluster::unread_hosts(
-        &zk::read_cluster(session, Depth::Permitted).await?,
-    ));
+    findings.extend(cluster::unreadable_hosts(cluster));
     findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
     // Only a syncer can read every ACL.
     let configured = subject.hardening.as_ref().filter(|_| !is_reader);

@@ -138,7 +138,7 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
 async fn readable_cluster(session: &Session) -> Result<ClusterReading, ZkError> {
     match zk::read_cluster(session, Depth::Versions).await {
         Err(ZkError::Denied { .. }) => match zk::read_cluster(session, Depth::Permitted).await {
-            Err(ZkError::Denied { .. }) => Ok(ClusterReading::default()),
+            Err(ZkError::Denied { .. }) => Ok(ClusterReading::never_synced()),
             read => read,
         },
         read => read,

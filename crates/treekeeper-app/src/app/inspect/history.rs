@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::backup::PartName;
-use treekeeper_core::model::cluster::denial;
 use treekeeper_core::model::history::HistoryRecord;
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
@@ -15,7 +15,6 @@ use treekeeper_core::operation::{Depth, KnownCommits};
 use treekeeper_core::plan::{Plan, between};
 use treekeeper_core::report::history::{Deployment, HistoryReport, KnownDeployment, SavedZnode};
 
-use crate::app::operate::status;
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;
 use crate::zk::{self, Session, ZkError};
@@ -36,11 +35,11 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
     report.older_backups = older.into_iter().collect();
-    let steps = status::follow_ups(session).await?;
-    report.failures_unknown = denial(steps.denied.as_slice());
+    let steps = follow_ups::observe(session).await?;
+    report.failures_unknown = steps.log.fault().map(ToString::to_string);
     for deployment in &mut report.deployments {
-        if let Deployment::Known(known) = deployment {
-            known.note_failures(&steps.log);
+        if let (Deployment::Known(known), Ok(log)) = (deployment, steps.log.known()) {
+            known.note_failures(log);
         }
     }
     Ok(report)
@@ -87,9 +86,11 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
         .with_remedy(Inspect::History)
     })?;
     chosen.secret = zk::decrypted(session).await?;
-    let steps = status::follow_ups(session).await?;
-    chosen.deployment.note_failures(&steps.log);
-    chosen.deployment.failures_unknown = denial(steps.denied.as_slice());
+    let steps = follow_ups::observe(session).await?;
+    if let Ok(log) = steps.log.known() {
+        chosen.deployment.note_failures(log);
+    }
+    chosen.deployment.failures_unknown = steps.log.fault().map(ToString::to_string);
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
         let saved = zk::read_index(session, &stored, number)

@@ -26,10 +26,7 @@ pub async fn show(
 }
 
 async fn addresses(connection: &SessionOptions, contenders: &[Contender]) -> Addresses {
-    let sessions: Vec<i64> = contenders
-        .iter()
-        .filter_map(|contender| contender.session)
-        .collect();
+    let sessions: Vec<i64> = contenders.iter().filter_map(Contender::session).collect();
     let found = zk::addresses(connection, &sessions).await;
     let pairs = sessions.into_iter().zip(found);
     pairs

@@ -1,6 +1,6 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
-pub use treekeeper_core::controller::store::pauses::{pauses, update};
+pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::model::secret::masked_text;
 use treekeeper_core::operation::Timestamp;

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use treekeeper_core::code::Code;
-pub use treekeeper_core::controller::store::status::{deployed, follow_ups, look, pauses};
+pub use treekeeper_core::controller::store::status::{deployed, observe};
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{ZnodePath, printable};

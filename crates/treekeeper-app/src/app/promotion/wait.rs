@@ -237,10 +237,6 @@ pub async fn for_stage(
                 Code::OUTCOME_UNKNOWN,
                 format!("{after}: {problem}"),
             )),
-            // Right after a resume, a daemon may still report the stop.
-            (_, None) if began.elapsed() < STAGE_POLL => progress
-                .conclusion(stage, None)
-                .filter(|it| it.exit != Exit::Stopped),
             _ => progress.conclusion(stage, timed_out.as_deref()),
         };
         if let Some(ended) = denial.note(failure.as_ref()).or(ended) {
@@ -278,14 +274,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stop_ends_the_wait_for_a_stage_only_if_it_lasts() {
+    async fn a_pass_or_a_stop_ends_the_wait_for_a_stage() {
         let progress = |state: &str| -> CommitProgress {
             let stage = json!({"name": "prod", "state": state, "detail": "", "needs_approval": false, "clusters": []});
             serde_json::from_value(json!({"commit": "a".repeat(40), "stages": [stage]})).unwrap()
         };
         for (later, exit) in [("passed", Exit::Done), ("stopped", Exit::Stopped)] {
             let look = async |_: &Revision| Ok(progress(later));
-            let first = (progress("stopped"), "prod");
+            let first = (progress("waiting"), "prod");
             let (_, ended) =
                 for_stage(first, Duration::from_secs(600), look, &CancellationToken::new()).await;
             assert_eq!(ended.exit, exit);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::model::cluster::{ClusterReading, StateReading};
+use treekeeper_core::model::cluster::ClusterReading;
 
 use crate::app::files::private_file::replace;
 
@@ -69,7 +69,7 @@ impl GenerationRecord {
 
     /// Marks the state as gone if it is absent although a sync was seen before.
     pub fn compare(&self, cluster: &mut ClusterReading) {
-        cluster.is_state_gone |= cluster.state == StateReading::Absent && self.was_synced();
+        cluster.is_state_gone |= cluster.state.is_absent() && self.was_synced();
     }
 
     /// Returns whether a sync of this cluster was seen before.

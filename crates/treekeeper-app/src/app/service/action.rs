@@ -9,6 +9,7 @@ use treekeeper_core::action::{
 };
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::steps::drop_owed;
+use treekeeper_core::controller::store::records;
 use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_core::model::Intent;
 use treekeeper_core::model::pauses::Hold;
@@ -26,7 +27,7 @@ use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
 use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::restore;
 use crate::app::operate::lock::CandidateName;
-use crate::app::operate::{audit, intervene, ledger, status};
+use crate::app::operate::{audit, intervene};
 use crate::app::problem::{Kind, Problem};
 use crate::engine::{self, Connection, Updates};
 
@@ -391,21 +392,26 @@ impl ClusterService {
         {
             let stored = run
                 .cancel
-                .run_until_cancelled(ledger::stored(run.link.session()))
+                .run_until_cancelled(records::read(run.link.session()))
                 .await;
             *failed = stored
-                .and_then(|it| it.ok()??.failed_deploy())
+                .and_then(|it| it.ok()?.ledger.known().ok()?.as_ref()?.failed_deploy())
                 .filter(|it| version.is(&it.commit));
         }
         let after = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.link).await),
                 Ending::Refused(Refusal::Running(_)) => {
-                    let pauses = status::pauses(run.link.session()).await.ok().and_then(Result::ok);
+                    let records = records::read(run.link.session()).await;
+                    let pauses = records.iter().filter_map(|records| records.pauses.partial());
                     let hint = |hold: HoldReport| {
                         Line::Hint(format!("`{}` ends the pause of {}", hold.command, hold.text))
                     };
-                    pauses.iter().flatten().map(HoldReport::of).map(hint).collect()
+                    pauses
+                        .flat_map(|pauses| pauses.lasting(Timestamp::now()))
+                        .map(HoldReport::of)
+                        .map(hint)
+                        .collect()
                 }
                 _ => Vec::new(),
             }

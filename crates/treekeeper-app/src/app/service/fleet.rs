@@ -9,11 +9,12 @@ use std::time::Duration;
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::store::pauses;
-use treekeeper_core::model::Revision;
-use treekeeper_core::model::pauses::Pauses;
+use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::controller::store::{records, status};
+use treekeeper_core::model::{Observed, Revision};
+use treekeeper_core::observation::Records;
 use treekeeper_core::operation::{Failure, Timestamp};
-use treekeeper_core::promotion::{Branch, ClusterBlocker, ClusterHealth, Facts, Ledger, Member};
+use treekeeper_core::promotion::{Branch, ClusterHealth, Facts, Member, Unavailable};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
@@ -24,7 +25,6 @@ use super::query::{Preview, Query, SyncPreview};
 use super::{ClusterService, FleetFacts, FleetGates, Run};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
-use crate::app::operate::ledger;
 use crate::app::problem::Problem;
 use crate::app::promotion::grant::{check_stages, commit_named};
 use crate::app::promotion::trees::TreeReader;
@@ -33,7 +33,7 @@ use crate::app::session::{SESSIONS_MAX, with_short_connect_timeout};
 use crate::app::settings::Settings;
 use crate::app::settings::fleet_settings::FleetSettings;
 use crate::engine;
-use crate::zk::{self, Session, SessionOptions};
+use crate::zk::{Session, SessionOptions};
 
 /// The maximum number of concurrent plans. Each holds a whole tree in memory.
 const PLANS_MAX: usize = 4;
@@ -210,8 +210,8 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     let branch_of = |repository: &Repository| branches[&repository.origin()].clone().unwrap_or_default();
     let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
-        let service = match &member.unreachable {
-            Some(why) if !member.has_unreadable_record => Err(Problem::error(why)),
+        let service = match &member.unavailable {
+            Some(Unavailable::Unreachable(why)) => Err(Problem::error(why)),
             _ => ClusterService::of_member(settings, repository),
         };
         let service = service.map(|it| {
@@ -355,20 +355,20 @@ pub(super) async fn members(
         let read = async {
             let connection = with_short_connect_timeout(cluster.connection()?.for_reading());
             let session = Session::open(&connection).await?;
-            let pauses = pauses::stored(&session).await?;
-            pauses::note_stops(&mut member.stops, &pauses);
-            let read = is_needed(&member).then(|| standing(cluster, &session, pauses));
+            let records = records::read(&session).await?;
+            member.note_stops(&records.pauses);
+            let read = is_needed(&member).then(|| health(cluster, &session, records));
             let read = OptionFuture::from(read).await;
             session.close().await;
             read.transpose()
         };
         match read.await {
             Ok(None) => {}
-            Ok(Some(standing)) => (member.standing, member.unreachable) = (standing, None),
-            Err(problem) => {
-                member.unreachable = Some(problem.message().to_owned());
-                member.has_unreadable_record = problem.is_of_record();
+            Ok(Some(health)) => member.note_health(&health),
+            Err(problem) if problem.is_of_record() => {
+                member.unavailable = Some(Unavailable::Unreadable(problem.to_string()))
             }
+            Err(problem) => member.unavailable = Some(Unavailable::Unreachable(problem.to_string())),
         }
         member
     };
@@ -379,34 +379,21 @@ pub(super) async fn members(
     read.ok_or_else(|| Failure::interrupted_before_writing().into())
 }
 
-/// Reads the state of a cluster with these pauses.
-async fn standing(
+/// Observes a cluster whose records were just read.
+async fn health(
     cluster: &Settings,
     session: &Session,
-    pauses: Result<Pauses, Problem>,
-) -> Result<ClusterHealth, Problem> {
-    let hosts = host_rules(&cluster.config.hosts)?;
-    let (ledger, reading) = if let Some(check) = cluster.health()? {
-        let (mut ledger, reading) = ledger::read(session).await?;
-        ledger.observe(&reading, (&hosts, &check.rules), Timestamp::now());
-        (ledger, reading)
-    } else {
-        let reading = zk::read_cluster(session, treekeeper_core::operation::Depth::Permitted).await?;
-        (
-            Ledger {
-                current: reading.current(),
-                ..Ledger::default()
-            },
-            reading,
-        )
+    records: Records,
+) -> Result<Observed<ClusterHealth>, Problem> {
+    let rules = ServiceRules {
+        lock: cluster.lock(),
+        hosts: host_rules(&cluster.config.hosts)?,
+        watch: cluster.health()?.map(|check| check.rules),
+        ..ServiceRules::default()
     };
-    let now = Timestamp::now();
-    let mut standing = ClusterHealth::of(&reading, ledger, &hosts, now);
-    standing.add_blocker(match pauses {
-        Ok(pauses) => pauses
-            .syncing_until(now)
-            .map(|_| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
-        Err(problem) => Some((ClusterBlocker::Unknown, problem.message().to_owned())),
-    });
-    Ok(standing)
+    let mut observation = status::observe_with(session, &rules, records).await?;
+    if let Some(watch) = &rules.watch {
+        observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
+    }
+    Ok(observation.health(&rules.hosts, Timestamp::now()))
 }

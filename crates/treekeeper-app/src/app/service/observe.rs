@@ -5,8 +5,7 @@ use std::time::Duration;
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::pauses::PAUSES_PATH;
-use treekeeper_core::model::{Revision, ZnodePath, utc};
+use treekeeper_core::model::{Revision, utc};
 use treekeeper_core::operation::{Mode, Timestamp};
 use treekeeper_core::promotion::SyncTarget;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
@@ -19,7 +18,6 @@ use super::query::unless;
 use super::{ClusterService, Run, blocking};
 use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::sync;
-use crate::app::operate::ledger::Stored;
 use crate::app::operate::status;
 use crate::app::problem::Problem;
 use crate::engine;
@@ -38,7 +36,7 @@ impl ClusterService {
             ..Observations::default()
         };
         let at = utc(Timestamp::now());
-        let mut reading = match unless(run.cancel, self.read_cluster(run.link.session(), &mut known)).await {
+        let mut reading = match unless(run.cancel, self.read_cluster(run.link.session())).await {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
@@ -82,38 +80,23 @@ impl ClusterService {
         Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
-    async fn read_cluster(
-        &self,
-        session: &Session,
-        known: &mut Observations,
-    ) -> Result<ReadingReport, Problem> {
-        let stored = match self.health()? {
-            Some(check) => Some((Stored::read(session).await, check.rules)),
-            None => None,
-        };
-        let (mut cluster, contenders) = status::look(session, self.lock).await?;
-        let pauses = status::pauses(session).await?;
-        if pauses.as_ref().is_err_and(|it| it.code() == Some(Code::DENIED)) {
-            cluster.denied.push(ZnodePath::fixed(PAUSES_PATH));
+    async fn read_cluster(&self, session: &Session) -> Result<ReadingReport, Problem> {
+        self.health()?;
+        let rules = self.rules();
+        let mut observation = status::observe(session, &rules).await?;
+        if let Some(watch) = &rules.watch {
+            observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
         }
-        known.note_pauses(pauses);
         if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
-            memory.compare(&mut cluster);
+            memory.compare(&mut observation.cluster);
         }
-        let mut reading = ReadingReport::of(&cluster, &contenders, Drift::Unknown(UnknownDrift::NotCompared))
-            .with_pauses(known.pauses.clone())
-            .with_follow_ups(&status::follow_ups(session).await?)
-            .with_files(self.meaning().as_ref());
-        if let Some((stored, watch)) = stored {
-            match async { stored?.followed(session, &cluster).await }.await {
-                Ok(mut ledger) => {
-                    ledger.observe(&cluster, (&self.rules().hosts, &watch), Timestamp::now());
-                    reading = reading.with_ledger(Some(ledger.into()));
-                }
-                Err(problem) => known.watch_failure = Some(problem.message().to_owned()),
-            }
-        }
-        Ok(reading)
+
+        let report = ReadingReport::of(
+            observation,
+            Drift::Unknown(UnknownDrift::NotCompared),
+            Timestamp::now(),
+        );
+        Ok(report.with_files(self.meaning().as_ref()))
     }
 
     /// Returns the drift from the deployed commit, and the warnings of the comparison.

@@ -215,7 +215,7 @@ fn check_one_commit(targets: &[&Member]) -> Result<(), Problem> {
     let known = || {
         targets
             .iter()
-            .filter(|it| it.unreachable.is_none() && it.stage.is_some())
+            .filter(|it| it.unavailable.is_none() && it.stage.is_some())
     };
     for one in known() {
         if let Some(other) = known().find(|it| it.stage == one.stage && it.current() != one.current()) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::model::quoted;
-use treekeeper_core::promotion::{Member, Stage};
+use treekeeper_core::promotion::{Member, Stage, Unavailable};
 
 use super::stages;
 use crate::app::config::{Overrides, Sources};
@@ -75,7 +75,7 @@ impl FleetSettings {
             audience: audiences.iter().position(|it| it == audience).unwrap_or_default(),
             name: cluster.cluster_name(),
             stage: self.stages.iter().position(|stage| is_in(cluster, stage)),
-            unreachable: Some("it has not been read yet".to_owned()),
+            unavailable: Some(Unavailable::Unreachable("it has not been read yet".to_owned())),
             ..Member::default()
         };
         self.clusters.iter().zip(&audiences).map(member).collect()

@@ -1,10 +1,9 @@
-//! The daemon's part in a fleet: choosing the commit to poll, and reporting the cluster's state to the other clusters.
+//! The daemon's part in a fleet: choosing the commit to poll, and applying the stops that the other clusters store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process};
-use crate::code::Code;
 use crate::controller::fleet_stop;
 use crate::controller::membership::Membership;
 use crate::controller::request::SyncRequest;
@@ -13,23 +12,12 @@ use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
 use crate::exchange::agent::first;
 use crate::model::Revision;
-use crate::model::pauses::Hold;
 use crate::operation::Timestamp;
-use crate::promotion::{ClusterBlocker, ClusterDecision, SyncTarget};
-use crate::reconciler::{Event, Role, Syncing};
+use crate::promotion::{ClusterDecision, SyncTarget};
+use crate::reconciler::{Event, Role};
 use crate::report::problem::Problem;
 
 use super::{Daemon, Notice};
-
-/// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
-const NOT_BLOCKING: [Code; 6] = [
-    Code::PROMOTION,
-    Code::FAILED_COMMIT,
-    Code::STOPPED,
-    Code::PINNED,
-    Code::NOT_CONVERGED,
-    Code::LOCK_HELD,
-];
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {
@@ -118,7 +106,7 @@ impl<P: Process> Daemon<P> {
     /// Handles new fetch results and stage decisions, and schedules a poll if they affect this cluster.
     pub(super) async fn handle_fleet_updates(&mut self) {
         let newest = self.known.newest.as_ref().map(|newest| &newest.commit[..]);
-        let is_at_newest = newest.is_some() && newest == self.current().map(Revision::as_str);
+        let is_at_newest = newest.is_some() && newest == self.current().as_ref().map(Revision::as_str);
         let Some(following) = &mut self.following else {
             return;
         };
@@ -209,12 +197,17 @@ impl<P: Process> Daemon<P> {
 
     /// Returns how many commits the cluster is behind its source.
     pub(super) fn behind_source(&self) -> Option<usize> {
-        self.following.as_ref()?.fetched.get().branch.age(self.current()?)
+        self.following
+            .as_ref()?
+            .fetched
+            .get()
+            .branch
+            .age(&self.current()?)
     }
 
     /// Returns the request for an automatic sync; `None` if the sync has to wait for the source or the stage.
     pub(super) fn automatic_request(&mut self) -> Option<SyncRequest> {
-        let current = self.current().cloned();
+        let current = self.current();
         let mut request = SyncRequest {
             is_of_leader: self.reconciler.role() == Some(Role::Leader),
             ..SyncRequest::default()
@@ -230,53 +223,15 @@ impl<P: Process> Daemon<P> {
         Some(request)
     }
 
-    /// Reports this cluster's state to the promoter, which shares it with the other clusters.
-    pub(super) fn report_health(&self) {
-        let (Some(membership), known) = (&self.membership, &self.known) else {
-            return;
-        };
-        let Some(mut standing) = known.away.clone().map(Err).or_else(|| self.standing.clone()) else {
-            return;
-        };
-        if let Ok(standing) = &mut standing {
-            let current = standing.ledger.current.as_ref().map(Revision::as_str);
-            let is_behind = known
-                .newest
-                .as_ref()
-                .is_some_and(|newest| Some(&newest.commit[..]) != current);
-            let is_blocking = |code: &Code| !NOT_BLOCKING.contains(code);
-            let obstacle = known
-                .obstacle()
-                .filter(|look| is_behind && look.codes.iter().any(is_blocking));
-            // The reason of the stage comes first, if there is one.
-            let reason = obstacle.and_then(|look| {
-                look.reasons
-                    .get(usize::from(look.codes.contains(&Code::PROMOTION)))
-            });
-            standing.add_blocker(reason.map(|reason| (ClusterBlocker::Blocked, reason.clone())));
-            let is_paused = known.pauses.iter().any(|it| matches!(it.hold, Hold::Sync { .. }));
-            standing.add_blocker(
-                is_paused.then(|| (ClusterBlocker::Paused, "automatic syncs are paused".to_owned())),
-            );
-            standing.add_blocker(
-                known
-                    .pause_failure
-                    .clone()
-                    .map(|why| (ClusterBlocker::Unknown, why)),
-            );
-            let is_manual = is_behind && self.schedule.syncing == Syncing::Manual;
-            standing.add_blocker(is_manual.then(|| (ClusterBlocker::Paused, "syncs are manual".to_owned())));
-        }
-        membership
-            .promoter
-            .report(&membership.name, standing, known.away.is_none());
-    }
-
     pub(super) fn is_staged(&self) -> bool {
         self.membership.as_ref().is_some_and(|it| it.stage.is_some())
     }
 
-    fn current(&self) -> Option<&Revision> {
-        self.standing.as_ref()?.as_ref().ok()?.ledger.current.as_ref()
+    fn current(&self) -> Option<Revision> {
+        let observation = self.known.observation()?;
+        match observation.known_verdicts() {
+            Some(ledger) => ledger.current.clone(),
+            None => observation.cluster.current(),
+        }
     }
 }

@@ -7,6 +7,7 @@ use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
+use crate::controller::store::records;
 use crate::exchange::Replica;
 use crate::model::printable;
 use crate::operation::{Denial, Outcome, Receipt, Right};
@@ -95,7 +96,13 @@ impl<P: Process> Daemon<P> {
     /// Returns the heals of the last hour, including the previous leader's.
     pub(super) async fn heals(&mut self, session: &SessionOf<P>) -> Result<&mut Heals, Problem> {
         let now = self.now();
-        Ok(self.replica.heals(session, now, self.runtime.time()).await?)
+        match &mut self.replica.heals {
+            Some(heals) => Ok(heals),
+            unread => {
+                let records = records::read(session).await?;
+                Ok(unread.insert(Heals::inherited(records.heals.known()?, now, self.runtime.time())))
+            }
+        }
     }
 }
 

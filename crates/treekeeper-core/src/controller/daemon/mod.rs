@@ -12,6 +12,7 @@ mod notice;
 mod observer;
 mod process;
 mod publisher;
+mod refresh;
 mod replicas;
 mod stage;
 mod verdicts;
@@ -38,7 +39,6 @@ use super::signal::{Receiver, Signal};
 use crate::exchange::Replica;
 use crate::exchange::agent::first;
 use crate::model::{Revision, ZnodePath, utc};
-use crate::promotion::ClusterHealth;
 use crate::reconciler::{Event, Moment, Reconciler, Schedule, Step, Work};
 use crate::report::drift::Compared;
 use crate::report::status::Observations;
@@ -47,6 +47,7 @@ pub use actions::{aborted, queue};
 pub use notice::Notice;
 pub use observer::{Observer, ObserverTask};
 pub use process::{Controls, Process, Progress, Settings};
+pub use refresh::Refreshes;
 
 /// The interval between heartbeats, which continue during waits and tasks.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -64,6 +65,7 @@ pub struct Daemon<P: Process> {
     controls: Controls<P::Service>,
     settings: Receiver<Settings<P::Service>>,
     hooks: Receiver<()>,
+    refreshes: Receiver<u64>,
     reconciler: Reconciler,
     started: Moment,
     board: Arc<StatusPublisher<P>>,
@@ -91,8 +93,8 @@ pub struct Daemon<P: Process> {
     unwatched_session: Option<i64>,
     is_watch_due: Signal<bool>,
     following: Option<FleetSubscription>,
-    /// The cluster's state and verdicts as last read, or the reason why they cannot be read.
-    standing: Option<Result<ClusterHealth, String>>,
+    /// The newest request for a refresh that the last observation serves.
+    refreshed: u64,
     /// Whether the cluster has returned from an outage, and the stops of the other clusters have not been read since.
     has_returned: bool,
 }
@@ -123,11 +125,12 @@ impl<P: Process> Daemon<P> {
             membership,
             settings,
             hooks: controls.hooks.subscribe(),
+            refreshes: controls.refreshes.subscribe(),
+            board: Arc::new(StatusPublisher::new(process.clone(), controls.settings.clone())),
             controls,
             reconciler: Reconciler::new(schedule, runtime.random(), Moment::ZERO),
             started: runtime.now(),
             runtime,
-            board: Arc::new(StatusPublisher::new(process.clone())),
             process,
             link: None,
             known: Observations::default(),
@@ -142,7 +145,7 @@ impl<P: Process> Daemon<P> {
             watching: None,
             unwatched_session: None,
             is_watch_due: Signal::default(),
-            standing: None,
+            refreshed: 0,
             has_returned: false,
         }
     }
@@ -177,6 +180,10 @@ impl<P: Process> Daemon<P> {
                 self.reconfigure().await;
             }
             self.handle_fleet_updates().await;
+            if self.refreshes.has_changed() {
+                drop(self.refreshes.take());
+                self.handle_event(Event::CoordinationChanged);
+            }
             // Coalesce webhooks that arrived during the work.
             if self.hooks.has_changed() {
                 drop(self.hooks.take());
@@ -215,7 +222,10 @@ impl<P: Process> Daemon<P> {
         self.process
             .record(Progress::Waiting(time, self.reconciler.role()));
         let plainly = async {
-            let controls = first(self.hooks.changed(), self.settings.changed());
+            let controls = first(
+                self.hooks.changed(),
+                first(self.settings.changed(), self.refreshes.changed()),
+            );
             let ended = first(
                 self.runtime.cancelled(cancel),
                 self.runtime.sleep(time.min(HEARTBEAT)),
@@ -288,7 +298,7 @@ impl<P: Process> Daemon<P> {
     /// Publishes the current observations.
     fn publish(&self) {
         self.board.publish(&self.known, &self.drifted);
-        self.report_health();
+        self.controls.refreshes.note_published(self.refreshed);
         self.process.record(Progress::Heartbeat);
     }
 

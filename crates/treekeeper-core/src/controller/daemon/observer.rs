@@ -10,11 +10,11 @@ use std::time::Duration;
 use futures_util::future::{join, join3};
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
+use super::refresh::Refreshes;
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
-use crate::controller::store::ledger::Stored;
 use crate::controller::store::status;
 use crate::exchange::agent::first;
 use crate::model::utc;
@@ -54,6 +54,7 @@ pub struct Observer<P: Process> {
     pub(super) watching: Option<Arc<WatchesOf<P>>>,
     /// The fleet, whose other clusters depend on the stops that this one stores.
     pub(super) membership: Option<Membership>,
+    pub(super) refreshes: Refreshes,
     /// Whether drift detection is enabled.
     pub(super) is_comparing: bool,
     /// The token that stops the observer.
@@ -124,7 +125,7 @@ impl<P: Process> Observer<P> {
             let is_written = self
                 .reported()
                 .is_none_or(|changes| changes.hosts || changes.coordination);
-            if is_written
+            if (is_written || self.refreshes.is_pending())
                 && !self.is_disconnected()
                 && let Err(problem) = self.read_cluster(session, edition).await
             {
@@ -146,27 +147,19 @@ impl<P: Process> Observer<P> {
             none => none.insert(self.service.connect().await?).session(),
         };
         let at = utc(self.runtime().time());
-        let rules = self.service.rules();
-        let stored = match rules.watch {
-            Some(_) => Some(Stored::read(session).await),
-            None => None,
-        };
-        let (cluster, contenders) = status::look(session, rules.lock).await?;
-        // Without its verdict, a commit that the task has just deployed would look like one that needs none.
-        let ledger = match stored {
-            Some(Ok(stored)) => stored
-                .followed(session, &cluster)
-                .await
-                .map(|it| Some(Arc::new(it))),
-            Some(Err(problem)) => Err(problem),
-            None => Ok(None),
-        };
-        let watch_failure = ledger.as_ref().err().map(|problem| problem.message().to_owned());
-        let pauses = Membership::pauses(self.membership.as_ref(), session).await;
-        let mut read = ReadingReport::of(&cluster, &contenders, Drift::Unknown(UnknownDrift::NotCompared))
-            .with_follow_ups(&status::follow_ups(session).await?)
-            .with_ledger(ledger.unwrap_or_default());
+        let refresh = self.refreshes.newest();
+        let mut observation =
+            Membership::observe(self.membership.as_ref(), session, &self.service.rules()).await?;
+
         self.board.amend(edition, |known| {
+            if let Some(earlier) = known.observation() {
+                observation.records.pauses.remember(&earlier.records.pauses);
+            }
+            let mut read = ReadingReport::of(
+                observation,
+                Drift::Unknown(UnknownDrift::NotCompared),
+                self.runtime().time(),
+            );
             match known.cluster.take() {
                 Some((before, at)) if read.zxid().is_some() && read.zxid() < before.zxid() => {
                     known.cluster = Some((before, at));
@@ -184,13 +177,9 @@ impl<P: Process> Observer<P> {
                 }
             }
             known.cluster = Some((read, at));
-            known.watch_failure = watch_failure;
             known.away = known.away.take().filter(|_| self.is_disconnected());
-            if let Ok(pauses) = pauses {
-                let now = self.runtime().time();
-                known.note_pauses(pauses.map(|it| it.lasting(now).cloned().collect()));
-            }
         });
+        self.refreshes.note_published(refresh);
         Ok(())
     }
 

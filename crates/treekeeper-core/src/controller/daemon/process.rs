@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::notice::Notice;
+use super::refresh::Refreshes;
 use crate::controller::membership::Membership;
 use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
@@ -63,6 +64,7 @@ pub struct Controls<S> {
     pub hooks: Signal<()>,
     /// Aborts the running operation. The signal has receivers only while an operation runs.
     pub aborts: Signal<()>,
+    pub refreshes: Refreshes,
 }
 
 /// An event in the daemon that updates the metrics or the recent activities.
@@ -101,6 +103,7 @@ impl<S> Controls<S> {
             settings: Signal::new(settings),
             hooks: Signal::default(),
             aborts: Signal::default(),
+            refreshes: Refreshes::default(),
         }
     }
 }

@@ -1,15 +1,34 @@
 //! The only publisher of the status. The daemon uses it between tasks, and the observer during a task.
+//!
+//! Each publication also goes to the promoter, so the status and the facts of the fleet come from the same observation.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::model::ZnodePath;
+use crate::code::Code;
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Service;
+use crate::controller::signal::Signal;
+use crate::model::{Observed, Revision, ZnodePath};
+use crate::promotion::{ClusterBlocker, ClusterHealth};
+use crate::reconciler::Syncing;
 use crate::report::status::Observations;
 
-use super::process::Process;
+use super::process::{Process, Settings};
+
+/// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
+const NOT_BLOCKING: [Code; 6] = [
+    Code::PROMOTION,
+    Code::FAILED_COMMIT,
+    Code::STOPPED,
+    Code::PINNED,
+    Code::NOT_CONVERGED,
+    Code::LOCK_HELD,
+];
 
 /// Publishes the status, and keeps the observations that were published last.
-pub(super) struct StatusPublisher<P> {
+pub(super) struct StatusPublisher<P: Process> {
     process: P,
+    settings: Signal<Settings<P::Service>>,
     /// The published observations, and the number of times that the daemon has replaced them.
     known: Mutex<(Observations, PublicationId)>,
 }
@@ -19,9 +38,10 @@ pub(super) struct StatusPublisher<P> {
 pub(super) struct PublicationId(u64);
 
 impl<P: Process> StatusPublisher<P> {
-    pub(super) fn new(process: P) -> StatusPublisher<P> {
+    pub(super) fn new(process: P, settings: Signal<Settings<P::Service>>) -> StatusPublisher<P> {
         StatusPublisher {
             process,
+            settings,
             known: Mutex::default(),
         }
     }
@@ -36,6 +56,7 @@ impl<P: Process> StatusPublisher<P> {
         let mut current = self.lock();
         *current = (known.clone(), PublicationId(current.1.0 + 1));
         self.process.publish(known, Some(drifted));
+        self.report_to_fleet(known);
     }
 
     /// Returns the published observations and their sequence number.
@@ -49,11 +70,60 @@ impl<P: Process> StatusPublisher<P> {
         if current.1 == edition {
             change(&mut current.0);
             self.process.publish(&current.0, None);
+            self.report_to_fleet(&current.0);
         }
+    }
+
+    fn report_to_fleet(&self, known: &Observations) {
+        let Settings {
+            service,
+            schedule,
+            membership: Some(membership),
+        } = &*self.settings.get()
+        else {
+            return;
+        };
+
+        let mut health = match (&known.away, known.observation()) {
+            (Some(why), _) => Err(why.clone()),
+            (None, Some(observation)) => {
+                Ok(observation.health(&service.rules().hosts, service.runtime().time()))
+            }
+            (None, None) => return,
+        };
+        if let Ok(Observed::Known(health)) = &mut health {
+            add_poll_blockers(health, known, schedule.syncing);
+        }
+        membership.promoter.report(&membership.name, health);
     }
 
     fn lock(&self) -> MutexGuard<'_, (Observations, PublicationId)> {
         // No thread panics while holding the lock.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Adds the reasons why the daemon's polls do not deploy the newest commit, which no znode shows.
+fn add_poll_blockers(health: &mut ClusterHealth, known: &Observations, syncing: Syncing) {
+    let current = health.ledger.current.as_ref().map(Revision::as_str);
+    if known
+        .newest
+        .as_ref()
+        .is_none_or(|newest| Some(&newest.commit[..]) == current)
+    {
+        return;
+    }
+
+    if let Some(poll) = known.obstacle()
+        && poll.codes.iter().any(|code| !NOT_BLOCKING.contains(code))
+    {
+        // The reason of the stage comes first, if there is one.
+        let first_own = usize::from(poll.codes.contains(&Code::PROMOTION));
+        if let Some(reason) = poll.reasons.get(first_own) {
+            health.add_blocker(ClusterBlocker::Blocked, reason);
+        }
+    }
+    if syncing == Syncing::Manual {
+        health.add_blocker(ClusterBlocker::Paused, "syncs are manual");
     }
 }

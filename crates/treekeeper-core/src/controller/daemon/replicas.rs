@@ -5,13 +5,12 @@ use std::time::Duration;
 use futures_util::future::join;
 
 use super::process::{Process, Progress, SessionOf};
-use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::exchange::{Client, Elected};
 use crate::model::ClusterVersion;
-use crate::model::cluster::ClusterReading;
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
+use crate::observation::ClusterObservation;
 use crate::operation::{Failure, Timestamp};
 use crate::reconciler::requests::Request;
 use crate::reconciler::{Event, Holds, Moment, Role};
@@ -24,11 +23,11 @@ use super::{Daemon, Notice};
 const UNREADABLE_HOLD: Duration = Duration::from_secs(365 * 24 * 3600);
 
 impl<P: Process> Daemon<P> {
-    /// Takes part in the election, and reads the pauses and, on the leader, the queued requests.
+    /// Takes part in the election, applies the pauses and, on the leader, reads the queued requests.
     pub(super) async fn coordinate_replicas(
         &mut self,
         session: &SessionOf<P>,
-        cluster: &ClusterReading,
+        observation: &ClusterObservation,
     ) -> Result<(), Problem> {
         let data = self.process.identity(&self.rules.actor);
         let electing = self.replica.elect(session, data.as_bytes());
@@ -37,14 +36,14 @@ impl<P: Process> Daemon<P> {
             // A replica with read-only access never leads.
             Err(error) if SessionOf::<P>::is_denied(&error) => {
                 self.elected(Role::Standby).await;
-                self.hold(session, cluster).await;
+                self.hold(observation);
                 return Ok(());
             }
             elected => elected?,
         };
         self.known.leader.clone_from(&elected.leader);
         self.elected(elected.role).await;
-        self.hold(session, cluster).await;
+        self.hold(observation);
         if elected.role == Role::Leader {
             self.read_requests(session, &elected).await?;
         }
@@ -59,23 +58,22 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Reads the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
-    async fn hold(&mut self, session: &SessionOf<P>, cluster: &ClusterReading) {
+    /// Applies the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
+    fn hold(&mut self, ClusterObservation { cluster, records, .. }: &ClusterObservation) {
         let now = self.runtime.time();
         // An interrupted sync sets the same version as a pause, but must be finished.
         let hosts = cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying();
-        let read = Membership::pauses(self.membership.as_ref(), session).await;
-        let pauses = match read.and_then(|read| read) {
+        let pauses = match records.pauses.known() {
             Ok(pauses) => pauses,
-            Err(problem) => {
+            Err(fault) => {
                 let until = Some(self.now() + UNREADABLE_HOLD);
                 self.handle_event(Event::Held(Holds {
                     hosts,
                     syncing: until,
                     healing: until,
                 }));
-                self.process.record(Progress::Unreadable(&problem));
-                return self.known.note_pauses(Err(problem));
+                self.process.record(Progress::Unreadable(&fault.into()));
+                return;
             }
         };
         let moment = |until: Timestamp| -> Moment {
@@ -89,7 +87,7 @@ impl<P: Process> Daemon<P> {
         };
         let lasting: Vec<Pause> = pauses.lasting(now).cloned().collect();
         // Drift below a path is healed when its pause is lifted or runs out.
-        let path_pauses = self.known.pauses.iter().chain(&lasting);
+        let path_pauses = self.known.pauses().iter().chain(&lasting);
         let ends = path_pauses.filter_map(|pause| match pause.hold {
             Hold::Heal { path: Some(_), until } if lasting.contains(pause) => Some(moment(until)),
             Hold::Heal { path: Some(_), .. } => Some(self.now()),
@@ -99,7 +97,6 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(end));
         }
         self.handle_event(Event::Held(holds));
-        self.known.note_pauses(Ok(lasting));
     }
 
     /// Reads the queued requests. An action stays queued until it has run.

@@ -97,5 +97,5 @@ fn unstored(facts: &Facts, member: &Member, stage: &StageRecord) -> Option<Share
     let is_stored = ledger.stage.as_ref() == Some(stage)
         && ledger.with_shared(&member.name, &shared) == ledger.rejections;
     let followed = facts.failure_to_follow(member);
-    (member.unreachable.is_none() && (!is_stored || followed.is_some())).then_some((shared, followed))
+    (member.unavailable.is_none() && (!is_stored || followed.is_some())).then_some((shared, followed))
 }

@@ -7,15 +7,13 @@ use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
-use crate::controller::store::{pauses, status};
+use crate::controller::store::records;
 use crate::exchange::Replica;
-use crate::model::cluster::ClusterReading;
-use crate::model::follow_up::FollowUps;
-use crate::model::lock_queue::Contender;
+use crate::observation::ClusterObservation;
 use crate::operation::Mode;
 use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
-use crate::report::problem::{Kind, Problem};
+use crate::report::problem::Problem;
 use crate::report::reading::ReadingReport;
 
 use super::drift::HealMode;
@@ -47,6 +45,7 @@ impl<P: Process> Daemon<P> {
             ended: Default::default(),
             watching: self.watching.clone(),
             membership: self.membership.clone(),
+            refreshes: self.controls.refreshes.clone(),
             is_comparing: self.reconciler.is_comparing(),
         }
     }
@@ -96,7 +95,12 @@ impl<P: Process> Daemon<P> {
             Err(no_session())
         };
         self.accounted_at = heard_until.filter(|_| is_scan && done.is_ok());
-        if changes.are_only_paths() && link.is_usable() && self.known.away.is_none() {
+        let refresh = self.controls.refreshes.newest();
+        if changes.are_only_paths()
+            && link.is_usable()
+            && self.known.away.is_none()
+            && refresh == self.refreshed
+        {
             // Services that register in the managed tree must not each trigger a read of all hosts.
             self.link = Some(link);
             return done;
@@ -114,19 +118,20 @@ impl<P: Process> Daemon<P> {
             link.close().await;
             self.handle_event(Event::Disconnected);
         }
-        let (cluster, contenders, steps) = read?;
+        let observation = read?;
         let is_quiet =
             |watching: &WatchesOf<P>| !watching.is_interrupted() && !watching.peek().may_affect_tree();
         if is_scanned && self.watching.as_deref().is_some_and(is_quiet) {
             self.accounted_at = Some(read_at.clone());
         }
+        let observation = self.record_observation(observation, read_at);
+        self.refreshed = refresh;
         if work.is_poll() || work == Work::RunAction {
             self.known.behind = match self.following {
                 Some(_) => self.behind_source(),
-                None => self.behind(&cluster).await,
+                None => self.behind(&observation.cluster).await,
             };
         }
-        self.read(&cluster, (&contenders, &steps), read_at);
         match done {
             // The cluster is reachable, and its health names the denied or damaged znode.
             Err(problem) if problem.is_of_record() && self.known.unread().is_some() => {
@@ -168,7 +173,8 @@ impl<P: Process> Daemon<P> {
             Work::Compare => self.compare(HealMode::Off, link, cancel).await?.0,
             Work::Heal => {
                 // A restore pauses healing a moment before it writes.
-                let held = pauses::paused(link.session()).await?;
+                let records = records::read(link.session()).await?;
+                let held = records.pauses.known()?.unhealed_subtrees(self.runtime.time());
                 self.compare(
                     HealMode::Automatic(HealScope { held, within: None }),
                     link,
@@ -207,45 +213,32 @@ impl<P: Process> Daemon<P> {
         Ok(ending)
     }
 
-    /// Reads the cluster's state, lock queue, follow-up steps and queued requests.
-    async fn observe(
-        &mut self,
-        link: &ConnectionOf<P>,
-    ) -> Result<(ClusterReading, Vec<Contender>, FollowUps), Problem> {
+    /// Observes the cluster, renews the watches, and takes part in the election.
+    async fn observe(&mut self, link: &ConnectionOf<P>) -> Result<ClusterObservation, Problem> {
         self.process.record(Progress::Reading);
-        let session = link.session();
-        let stored = self.stored_ledger(session).await;
-        let read = status::look(session, self.rules.lock).await;
-        if read.as_ref().is_err_and(|problem| problem.kind == Kind::Denied) {
-            // The other clusters still depend on the stops that this one stores.
-            Membership::pauses(self.membership.as_ref(), session).await.ok();
+        let mut observation =
+            Membership::observe(self.membership.as_ref(), link.session(), &self.rules).await?;
+        if let Some(earlier) = self.known.observation() {
+            observation.records.pauses.remember(&earlier.records.pauses);
         }
-        let read = read?;
-        // The watches report all later writes, so that nothing is missed between the read and the watch.
-        self.watch(link, &read.0).await;
-        self.coordinate_replicas(session, &read.0).await?;
-        let steps = status::follow_ups(session).await?;
-        self.note_verdicts(session, stored, (&read.0, &steps)).await;
-        Ok((read.0, read.1, steps))
+
+        // New watches cause another observation, so that nothing is missed between the read and the watch.
+        self.watch(link, &observation.cluster).await;
+        self.coordinate_replicas(link.session(), &observation).await?;
+        self.note_verdicts(&observation).await;
+        Ok(observation)
     }
 
-    fn read(
-        &mut self,
-        cluster: &ClusterReading,
-        (contenders, steps): (&[Contender], &FollowUps),
-        at: String,
-    ) {
-        let compared = Compared::of(cluster).ok();
+    fn record_observation(&mut self, observation: ClusterObservation, at: String) -> Arc<ClusterObservation> {
+        let compared = Compared::of(&observation.cluster).ok();
         let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
         let synced = self.synced.take();
         if is_other && (synced.is_none() || synced != compared.map(|compared| compared.source)) {
             // Another client has deployed, or has named another commit.
             self.handle_event(Event::CompareBy(self.now()));
         }
-        let report = ReadingReport::of(cluster, contenders, self.drift())
-            .with_follow_ups(steps)
-            .with_files(self.service.meaning().as_ref())
-            .with_ledger(self.ledger().filter(|_| self.rules.watch.is_some()));
+        let report = ReadingReport::of(observation, self.drift(), self.runtime.time())
+            .with_files(self.service.meaning().as_ref());
         self.process.record(Progress::Read(&report));
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
         let target = self.known.newest.as_ref().map(|newest| &newest.commit);
@@ -256,8 +249,10 @@ impl<P: Process> Daemon<P> {
                 self.known.look = None;
             }
         }
+        let observation = Arc::clone(&report.observation);
         self.known.cluster = Some((report, at));
         self.has_returned |= self.known.away.take().is_some();
+        observation
     }
 
     /// Records that the cluster is unreachable or unreadable, and logs each new reason once.

@@ -66,7 +66,7 @@ impl<S: Service> Steps<'_, S> {
     /// # Errors
     /// Fails on NoAuth or a lost session.
     pub async fn retry(&self, stored: &FollowUps) -> Result<Option<Receipt>, Problem> {
-        let attempt = stored.owed.as_ref().and_then(|owed| owed.attempt.as_ref());
+        let attempt = stored.known_owed().and_then(|owed| owed.attempt.as_ref());
         let age = attempt.and_then(|it| Duration::try_from(self.session.time().duration_since(it.at)).ok());
         if age.is_some_and(|age| age < RETRY_PAUSE) || self.session.stat(CLAIM_PATH).await?.is_some() {
             return Ok(None);
@@ -107,9 +107,7 @@ impl<S: Service> Steps<'_, S> {
         for _ in 0..ROUNDS_MAX {
             let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
             let stored = follow_ups::read(self.session).await?;
-            let (Some(due), Some(owed), None) =
-                (ledger.due_follow_ups(&stored), &stored.owed, &stored.unreadable)
-            else {
+            let (Some(due), Some(owed)) = (ledger.due_follow_ups(&stored), stored.known_owed()) else {
                 return Ok(without_attempt(&ledger, &stored, receipt));
             };
             // The commit's own reload may have seen a hand edit, which this heal has reverted.
@@ -160,7 +158,7 @@ impl<S: Service> Steps<'_, S> {
 fn without_attempt(ledger: &Ledger, stored: &FollowUps, receipt: &Receipt) -> FollowUpEnd {
     match (ledger.due_follow_ups(stored), ledger.current_verdict()) {
         (Some(due), _) => FollowUpEnd::Owed(due),
-        (None, Some(failed)) if stored.owed.is_some() => FollowUpEnd::Refused(failed.sentence()),
+        (None, Some(failed)) if stored.known_owed().is_some() => FollowUpEnd::Refused(failed.sentence()),
         (None, _) => results::end_by_others(stored, receipt),
     }
 }

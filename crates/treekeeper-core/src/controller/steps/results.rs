@@ -6,7 +6,7 @@ use crate::controller::service::{Round, Service};
 use crate::controller::store::{follow_ups, ledger};
 use crate::model::follow_up::{Attempt, FailureLog, FollowUps, Owed, Step, StepFailure, StepResult};
 use crate::model::history::Kind;
-use crate::model::{DataVersion, Revision};
+use crate::model::{DataVersion, Observed, Revision};
 use crate::operation::{FollowUpEnd, Receipt, Timestamp};
 use crate::promotion::{Ledger, OnFailure, VerdictState};
 use crate::report::problem::Problem;
@@ -31,7 +31,7 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
     })
     .await?;
     let names: Vec<String> = stored
-        .owed
+        .known_owed()
         .iter()
         .flat_map(|it| &it.steps)
         .map(Step::name)
@@ -126,10 +126,11 @@ async fn refuse(
 
 /// Replaces `records` with the single record `left`, or deletes them if `left` has no steps.
 async fn replace(session: &impl ClusterClient, records: &[String], left: Owed) -> Result<FollowUps, Problem> {
-    let (mut kept, mut obsolete) = (FollowUps::default(), records);
+    let (mut kept, mut obsolete) = (FollowUps::absent(), records);
     if let Some((newest, older)) = records.split_last().filter(|_| !left.steps.is_empty()) {
         session.set(newest, &left.to_bytes(), DataVersion(-1)).await?;
-        (kept.owed, obsolete) = (Some(left), older);
+        kept.owed = Observed::Known(Some(left));
+        obsolete = older;
     }
     for path in obsolete {
         session.delete(path).await?;
@@ -170,7 +171,10 @@ pub fn commit_of(receipt: &Receipt) -> Option<Revision> {
 /// Returns the outcome of an operation's steps when another process has run them.
 pub(super) fn end_by_others(stored: &FollowUps, receipt: &Receipt) -> FollowUpEnd {
     let is_own = |id: &String| Some(id) == receipt.follow_up.sync_id.as_ref();
-    let mut failures = stored.log.failures.iter();
+    let mut failures = match stored.log.known() {
+        Ok(log) => log.failures.iter(),
+        Err(fault) => return FollowUpEnd::Owed(format!("a reload may have failed: {fault}")),
+    };
     let refusal = failures.find(|it| it.is_refusal && it.sync_ids.iter().any(is_own));
     refusal.map_or(FollowUpEnd::Done, |it| FollowUpEnd::Refused(it.to_string()))
 }

@@ -4,23 +4,40 @@ use crate::controller::connection::ClusterClient;
 use crate::exchange::{Kind, Mode, Node, update_own};
 use crate::model::cluster::OWN_PATH;
 use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use crate::model::{Observed, RecordFault};
 use crate::report::problem::Problem;
 
 /// Reads the follow-ups of a cluster, in one request if it has none.
 ///
 /// # Errors
+/// Fails on a lost session.
+pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem> {
+    match read(session).await {
+        Err(error) if C::is_denied(&error) => {
+            let fault = RecordFault::denied(C::denied_path(&error).unwrap_or(OWN_PATH));
+            Ok(FollowUps {
+                records: Vec::new(),
+                owed: fault.clone().into(),
+                log: fault.into(),
+            })
+        }
+        read => Ok(read?),
+    }
+}
+
+/// Like [`observe`], for a process that acts on the follow-ups and therefore needs access to them.
+///
+/// # Errors
 /// Fails on NoAuth or a lost session.
 pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> {
-    let (mut stored, mut records) = (FollowUps::default(), Vec::new());
+    let (mut stored, mut records) = (FollowUps::absent(), Vec::new());
     for name in session.children(OWN_PATH).await? {
         let path = format!("{OWN_PATH}/{name}");
         if path != FAILURES_PATH && !path.starts_with(OWED_PREFIX) {
             continue;
         }
         match session.get(&path).await? {
-            Some(node) if path == FAILURES_PATH => {
-                stored.log = serde_json::from_slice(&node.data).unwrap_or_default()
-            }
+            Some(node) if path == FAILURES_PATH => stored.log = Observed::parse(FAILURES_PATH, &node.data),
             node => records.extend(node.map(|node| (node.stat.czxid, path, node.data))),
         }
     }
@@ -40,6 +57,7 @@ pub async fn update_failures(
     change: impl Fn(&mut FailureLog),
 ) -> Result<bool, Problem> {
     let updated = update_own(session, FAILURES_PATH, async |old: Option<Node>| {
+        // A new failure replaces a damaged log, since a refusal must be recorded before its rollback can start.
         let before = old.and_then(|node| serde_json::from_slice(&node.data).ok());
         let before: FailureLog = before.unwrap_or_default();
         let mut log = before.clone();

@@ -4,6 +4,7 @@ pub mod audit;
 pub mod follow_ups;
 pub mod ledger;
 pub mod pauses;
+pub mod records;
 pub mod status;
 
 use crate::exchange::UPDATE_TRIES_MAX;

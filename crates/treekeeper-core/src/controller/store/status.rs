@@ -1,27 +1,47 @@
-//! Reads of the parts of a cluster's status, as far as ACLs permit.
+//! The observer of a cluster, which `status`, `doctor`, `fleet` and the daemon share.
 
+use std::sync::Arc;
+
+use futures_util::future::join;
+
+use super::{follow_ups, ledger, records};
 use crate::code::Code;
 use crate::controller::connection::ClusterClient;
-use crate::model::ZnodePath;
-use crate::model::cluster::{ClusterReading, LockStyle};
-use crate::model::follow_up::FollowUps;
-use crate::model::lock_queue::Contender;
-use crate::model::pauses::Pause;
+use crate::controller::service::ServiceRules;
 use crate::model::remedy::Inspect;
+use crate::model::{Observed, ZnodePath};
+use crate::observation::{ClusterObservation, Records};
 use crate::operation::Depth;
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
 
-/// Reads the cluster's state as far as ACLs permit, and the candidates of a lock.
+/// Observes a cluster as far as ACLs permit.
 ///
 /// # Errors
-/// Fails on NoAuth or a lost session.
-pub async fn look<C: ClusterClient>(
+/// Fails on a lost session, or if the hosts' znode is denied.
+pub async fn observe(
+    session: &impl ClusterClient,
+    rules: &ServiceRules,
+) -> Result<ClusterObservation, Problem> {
+    let records = records::read(session).await?;
+    observe_with(session, rules, records).await
+}
+
+/// Completes an observation whose records were just read. A fleet needs their stops even if the rest fails.
+///
+/// # Errors
+/// See [`observe`].
+pub async fn observe_with<C: ClusterClient>(
     session: &C,
-    lock: LockStyle,
-) -> Result<(ClusterReading, Vec<Contender>), Problem> {
+    rules: &ServiceRules,
+    records: Records,
+) -> Result<ClusterObservation, Problem> {
     let mut cluster = session.read_cluster(Depth::Permitted).await?;
-    let contenders = match session.contenders(lock).await {
+
+    // A record of owed steps is created with its commit, so it must be read after the cluster.
+    let (contenders, follow_ups) = join(session.contenders(rules.lock), follow_ups::observe(session)).await;
+    let follow_ups = follow_ups?;
+    let contenders = match contenders {
         Err(error) if C::is_denied(&error) => {
             cluster
                 .denied
@@ -30,30 +50,23 @@ pub async fn look<C: ClusterClient>(
         }
         contenders => contenders?,
     };
-    Ok((cluster, contenders))
-}
 
-/// Returns the active pauses, or the problem if they are denied or damaged.
-///
-/// # Errors
-/// Fails on a lost session.
-pub async fn pauses(session: &impl ClusterClient) -> Result<Result<Vec<Pause>, Problem>, Problem> {
-    let stored = super::pauses::stored(session).await?;
-    Ok(stored.map(|pauses| pauses.lasting(session.time()).cloned().collect()))
-}
-
-/// Reads the owed and failed steps. If ACLs forbid that, the result only names the denied znode.
-///
-/// # Errors
-/// Fails on a lost session.
-pub async fn follow_ups<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem> {
-    match super::follow_ups::read(session).await {
-        Err(error) if C::is_denied(&error) => Ok(FollowUps {
-            denied: C::denied_path(&error).map(ZnodePath::spelled),
-            ..FollowUps::default()
-        }),
-        read => Ok(read?),
-    }
+    let verdicts = match records.ledger.known() {
+        _ if rules.watch.is_none() => None,
+        Err(fault) => Some(fault.clone().into()),
+        Ok(stored) => {
+            let mut ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
+            ledger.note_follow_ups(&follow_ups);
+            Some(Observed::Known(Arc::new(ledger)))
+        }
+    };
+    Ok(ClusterObservation {
+        cluster,
+        contenders,
+        records,
+        follow_ups,
+        verdicts,
+    })
 }
 
 /// Returns the deployed commit, to compare the live tree with.

@@ -8,7 +8,7 @@ use crate::controller::operate::follow_up;
 use crate::controller::request::SyncRequest;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
-use crate::controller::store::{audit, pauses};
+use crate::controller::store::{audit, records};
 use crate::gate::Admission;
 use crate::intervention::Ending;
 use crate::model::history::HistoryRecord;
@@ -93,7 +93,7 @@ impl<S: Service> Watch<'_, S> {
             revision: Some(target.to_string()),
             is_fetched: true,
             lock_wait_min: LOCK_WAIT,
-            held: pauses::held(session).await?.0,
+            held: records::read(session).await?.held_drift(session.time()),
             admission: Admission {
                 undoes: Some(failed.commit.clone()),
                 undone_syncs: syncs_since(session, target).await,

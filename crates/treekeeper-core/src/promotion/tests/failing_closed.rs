@@ -23,7 +23,7 @@ fn share(facts: &mut Facts) {
 
 fn forget(facts: &mut Facts, member: usize) {
     facts.members[member].standing = ClusterHealth::default();
-    facts.members[member].unreachable = Some("down".to_owned());
+    facts.members[member].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
 }
 
 fn held_back(facts: &Facts, stage: usize, cluster: &str) -> String {
@@ -90,8 +90,8 @@ fn a_stop_during_a_watch_holds_the_commit_and_its_tree() {
 fn a_timeout_never_gives_an_unjudged_commit_another_turn() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+ 2", "1+"]);
     prod(&mut facts).max_parallel = Some(1);
-    for unreachable in [None, Some("down".to_owned())] {
-        facts.members[1].unreachable = unreachable;
+    for unreachable in [None, Some(Unavailable::Unreachable("down".to_owned()))] {
+        facts.members[1].unavailable = unreachable;
         assert!(aims(&facts, 9_000).ends_with("other clusters are first"));
     }
 }
@@ -178,7 +178,7 @@ fn a_claim_holds_the_turn_of_an_unreachable_cluster_until_its_health_period_is_o
     // Without the ledger of prod-1, the stage keeps commit 1 until its timeout.
     assert_eq!(aims(&facts, 0), "prod-1: 1");
     assert_snapshot!(aims(&facts, 900), @"prod-1: 2; prod-2: 2, but the stage deploys to 1 at a time, and other clusters are first");
-    facts.members[1].unreachable = None;
+    facts.members[1].unavailable = None;
     *own(&mut facts, 1) = ledger("1+ 2+");
     assert_eq!(aims(&facts, 0), "prod-2: 2");
     let turn = Turn {

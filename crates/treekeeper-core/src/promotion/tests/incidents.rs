@@ -2,6 +2,8 @@
 
 use super::failing_closed::own;
 use super::*;
+use crate::model::RecordFault;
+use crate::model::pauses::{PAUSES_PATH, Pauses};
 
 fn rule(facts: &mut Facts, action: CommitAction, digit: char) -> Result<(), CommitActionError> {
     let request = CommitRequest {
@@ -80,13 +82,13 @@ fn a_wait_for_an_approval_makes_a_stage_stuck_only_if_the_others_went_ahead() {
 fn unreadable_stops_hold_the_other_clusters_even_after_a_promotion_or_an_interruption() {
     let mut facts = fleet('3', &["1+ 2+"], &["1+", "1+"]);
     prod(&mut facts).max_parallel = Some(1);
-    facts.members[2].stops.note(Err("denied"));
+    facts.members[2].note_stops(&RecordFault::denied(PAUSES_PATH).into());
     let held = "but prod-2 may store a stop for this cluster, and its pauses are unreadable (denied)";
     let expected = |next| format!("dev-1: 3, {held}; prod-1: {next}, {held}; prod-2: {next}");
     assert_eq!(aims(&facts, 0), expected(2));
     grant(&mut facts, Grant::Promote, '3').unwrap();
     facts.members[0].standing.applying = Some(commit('3'));
     assert_eq!(aims(&facts, 60), expected(3));
-    facts.members[2].stops.note(Ok(&[]));
+    facts.members[2].note_stops(&Observed::Known(Pauses::default()));
     assert!(aims(&facts, 60).starts_with("dev-1: 3; prod-1: 3; prod-2: 3, but"));
 }

@@ -2,14 +2,13 @@
 
 use super::*;
 use crate::model::cluster::{Drained, Fleet, HostsNode, Rollout};
-use crate::model::{DataVersion, Text};
+use crate::model::{DataVersion, Observed, Text};
+use crate::observation::ClusterObservation;
 
 const NOW: &str = "2026-01-02T04:00:00Z";
 
 fn host(name: &str, version: &str, state: &str) -> Host {
     Host {
-        name: name.to_owned(),
-        version: Some(ClusterVersion::Text(Text::from(version))),
         role: Some("web".to_owned()),
         state: Some(state.to_owned()),
         modified_ms: Some(
@@ -18,7 +17,10 @@ fn host(name: &str, version: &str, state: &str) -> Host {
                 .unwrap()
                 .as_millisecond(),
         ),
-        ..Host::default()
+        ..Host::new(
+            name,
+            Observed::Known(Some(ClusterVersion::Text(Text::from(version)))),
+        )
     }
 }
 
@@ -41,11 +43,11 @@ fn cluster(version: &str, hosts: Vec<Host>) -> ClusterReading {
         hosts_node: Some(HostsNode::new(version.as_bytes(), DataVersion(1))),
         hosts,
         fleet: Some(Fleet {
-            roster: [("db-1".to_owned(), known), ("web-2".to_owned(), drained)].into(),
+            roster: Fleet::of_hosts([("db-1".to_owned(), known), ("web-2".to_owned(), drained)]).roster,
             rollout: Some(rollout),
             rollout_version: None,
         }),
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     }
 }
 
@@ -126,7 +128,11 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     let rollout = reading.fleet.as_mut().unwrap().rollout.as_mut().unwrap();
     rollout.skipped = vec!["db-1".to_owned()];
     let drift = crate::report::drift::Drift::Known(Default::default());
-    let status = crate::report::reading::ReadingReport::of(&reading, &[], drift);
+    let status = crate::report::reading::ReadingReport::of(
+        ClusterObservation::without_records(reading.clone()),
+        drift,
+        Timestamp::UNIX_EPOCH,
+    );
     for text in [
         said(&reading),
         status.rows((None, false), &[], NOW.parse().unwrap()).join("\n"),

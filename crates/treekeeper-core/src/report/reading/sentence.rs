@@ -1,7 +1,7 @@
 //! The one-sentence summary of a cluster's state.
 
 use crate::gate::{self, Blocker, Policy};
-use crate::model::cluster::{ClusterReading, FailedDeploy, Host, Phase, StateReading};
+use crate::model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
 use crate::model::{ClusterVersion, printable};
 use crate::report::hosts::missing;
 
@@ -30,8 +30,8 @@ fn condition(cluster: &ClusterReading) -> String {
         Err(fault) => return format!("Broken: {} {fault}.", cluster.hosts_path),
         Ok(version) => version,
     };
-    if let StateReading::Unreadable(reason) = &cluster.state {
-        return format!("Broken: cannot read /treekeeper/state: {reason}.");
+    if let Some(fault) = cluster.state.fault() {
+        return format!("Broken: {}.", fault.failed_read());
     }
     let state = cluster.state.state();
     if version == ClusterVersion::Stop {
@@ -53,7 +53,7 @@ fn condition(cluster: &ClusterReading) -> String {
              wait for them. `treekeeper resume` ends the pause."
             .to_owned();
     }
-    if let Some(why) = cluster.hosts_unknown() {
+    if let Some(why) = cluster.host_fault_summary() {
         return format!("Convergence is unknown: {why}.");
     }
     let vanished = cluster.vanished_hosts(&version.to_string()).count();

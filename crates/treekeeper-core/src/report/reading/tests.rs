@@ -1,8 +1,9 @@
 //! The sentence, the rows and the JSON of a reading.
 
 use super::*;
-use crate::model::cluster::HostsNode;
-use crate::model::{DataVersion, Text};
+use crate::model::cluster::{HostsNode, StateNode};
+use crate::model::{DataVersion, Observed, Text};
+use crate::observation::ClusterObservation;
 use crate::plan::Counts;
 use crate::report::drift::UnknownDrift;
 
@@ -12,17 +13,18 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
         hosts: hosts
             .iter()
-            .map(|(name, version)| Host {
-                name: (*name).to_owned(),
-                version: version.map(|text| ClusterVersion::Text(Text::from(text))),
-                ..Host::default()
+            .map(|(name, version)| {
+                Host::new(
+                    *name,
+                    Observed::Known(version.map(|text| ClusterVersion::Text(Text::from(text)))),
+                )
             })
             .collect(),
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     }
 }
 
@@ -38,7 +40,13 @@ fn one_sentence_says_how_the_cluster_is() {
 
 #[test]
 fn a_program_reads_the_counts_of_a_drift_or_nothing() {
-    let report = |drift| ReadingReport::of(&cluster("\"v1\"", &[("a", None)]), &[], drift);
+    let report = |drift| {
+        ReadingReport::of(
+            ClusterObservation::without_records(cluster("\"v1\"", &[("a", None)])),
+            drift,
+            Timestamp::UNIX_EPOCH,
+        )
+    };
     let known = report(Drift::Known(Counts {
         acl: 0,
         create: 1,
@@ -61,7 +69,11 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         .iter()
         .map(|name| (name.as_str(), Some(version(name))))
         .collect();
-    let report = ReadingReport::of(&cluster("\"v1\"", &hosts), &[], Drift::Known(Counts::default()));
+    let report = ReadingReport::of(
+        ClusterObservation::without_records(cluster("\"v1\"", &hosts)),
+        Drift::Known(Counts::default()),
+        Timestamp::UNIX_EPOCH,
+    );
     assert_eq!(
         report.host_lines(),
         [

@@ -85,7 +85,7 @@ pub struct ClusterStatus {
     pub rollout: Option<RolloutReport>,
     pub times: Times,
     /// When each source of these facts was last observed.
-    pub observed: Observed,
+    pub observed: ObservationTimes,
     /// Every stop, pause and pin, with the command that lifts it.
     pub holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
@@ -123,7 +123,8 @@ pub struct ClusterStatus {
 /// When facts were last observed; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub struct Observed {
+#[schemars(rename = "Observed")]
+pub struct ObservationTimes {
     /// The deployed commit, the version, hosts, holds and the leader.
     pub cluster: Option<String>,
     /// Drift and contested znodes: every earlier write is accounted for.
@@ -155,15 +156,12 @@ impl ClusterStatus {
                 .as_ref()
                 .and_then(|cluster| cluster.failed_deploy_before(target.as_deref())),
             target,
-            observed: Observed {
+            observed: ObservationTimes {
                 cluster: observed_at.clone(),
                 drift: known.drift_at.clone(),
                 git: newest.map(|newest| known.fetched_at.as_ref().unwrap_or(&newest.observed_at).clone()),
             },
-            holds: cluster
-                .iter()
-                .flat_map(|cluster| HoldReport::all(&cluster.cluster, &known.pauses))
-                .collect(),
+            holds: cluster.iter().flat_map(|cluster| cluster.holds.clone()).collect(),
             verdict: cluster.as_ref().and_then(|cluster| cluster.verdict.clone()),
             after_sync: cluster
                 .as_ref()
@@ -197,7 +195,7 @@ impl ClusterStatus {
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
             is_leader: !known.is_standby && known.away.is_none(),
             leader: known.leader.clone(),
-            pauses: known.pauses.clone(),
+            pauses: known.pauses().to_vec(),
             git_stale_since: known.git_failure.clone().map(|(since, _)| since),
         }
     }
@@ -233,14 +231,13 @@ fn problems(known: &Observations) -> Vec<String> {
         let is_running = it.after_sync.owed.is_some() && !it.after_sync.is_delayed;
         it.after_sync.sentences().skip(usize::from(is_running))
     });
-    let rejection_warning = known
-        .reading()
-        .and_then(|it| it.ledger.as_ref()?.rejection_warning());
+    let ledger = known.observation().and_then(|it| it.records.ledger.fault());
+    let rejection_warning = known.reading().and_then(|it| it.ledger()?.rejection_warning());
     [
         git,
         heal,
         compared,
-        known.watch_failure.clone(),
+        ledger.map(ToString::to_string),
         rejection_warning,
     ]
     .into_iter()

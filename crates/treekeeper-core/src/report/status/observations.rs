@@ -7,9 +7,9 @@ use crate::code::Code;
 use crate::model::Revision;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::{Hold, Pause};
+use crate::observation::ClusterObservation;
 use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
 use crate::report::ending::Ending;
-use crate::report::problem::Problem;
 use crate::report::reading::ReadingReport;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
@@ -39,8 +39,6 @@ pub struct Observations {
     pub heal_failure: Option<String>,
     /// Whether self-healing leaves the drift because `on_drift` is `never-overwrite`.
     pub is_heal_withheld: bool,
-    /// Why the verdicts cannot be read or written.
-    pub watch_failure: Option<String>,
     /// The commit that the cluster's stage needs an approval for.
     pub unapproved: Option<Revision>,
     /// The commits that the cluster's stage holds back, oldest first.
@@ -55,10 +53,6 @@ pub struct Observations {
     pub is_standby: bool,
     /// The leader; safe to print.
     pub leader: Option<String>,
-    /// The temporary pauses of automatic syncs and self-healing.
-    pub pauses: Vec<Pause>,
-    /// Why the pauses cannot be read.
-    pub pause_failure: Option<String>,
     /// Since when git has been unreachable, as RFC 3339, and why.
     pub git_failure: Option<(String, String)>,
 }
@@ -138,7 +132,7 @@ impl Observations {
         };
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !cluster.stopped,
-            Code::PINNED => cluster.cluster.pin().is_none(),
+            Code::PINNED => cluster.reading().pin().is_none(),
             Code::NOT_CONVERGED => cluster.denied.is_empty() && !cluster.hosts.iter().any(|host| host.behind),
             Code::LOCK_HELD => cluster.holder.is_none() && cluster.denied.is_empty(),
             _ => false,
@@ -146,12 +140,14 @@ impl Observations {
         (look.codes.is_empty() || !look.codes.iter().all(is_gone)).then_some(look)
     }
 
-    /// Records the active pauses, or why they cannot be read, in which case the previous pauses stay.
-    pub fn note_pauses(&mut self, pauses: Result<Vec<Pause>, Problem>) {
-        match pauses {
-            Ok(pauses) => (self.pauses, self.pause_failure) = (pauses, None),
-            Err(problem) => self.pause_failure = Some(problem.message().to_owned()),
-        }
+    /// Returns the active pauses of automatic syncs and self-healing, as far as they are known.
+    pub fn pauses(&self) -> &[Pause] {
+        self.reading().map_or(&[], |reading| &reading.pauses)
+    }
+
+    /// Returns the last observation of the cluster.
+    pub fn observation(&self) -> Option<&ClusterObservation> {
+        Some(&self.reading()?.observation)
     }
 
     /// Records the stage's decision about the cluster's next commit and later commits.
@@ -183,14 +179,7 @@ impl Observations {
 
     /// Returns why the health is unknown, if a znode that it depends on cannot be read.
     pub fn unread(&self) -> Option<String> {
-        let reading = self.reading()?;
-        let reasons = [
-            &self.watch_failure,
-            &reading.hosts_unknown,
-            &reading.steps_unknown,
-            &self.pause_failure,
-        ];
-        reasons.into_iter().flatten().next().cloned()
+        self.observation()?.fault_summary()
     }
 
     /// Returns whether a sync would deploy another commit. A commit with the same tree as the deployed commit counts as
@@ -206,7 +195,7 @@ impl Observations {
 
     /// Returns the pause of automatic syncs.
     pub(super) fn sync_pause(&self) -> Option<&Pause> {
-        self.pauses
+        self.pauses()
             .iter()
             .find(|pause| matches!(pause.hold, Hold::Sync { .. }))
     }

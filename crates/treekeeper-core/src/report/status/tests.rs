@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::gate::Blocker;
-use crate::model::cluster::{ClusterReading, HostsNode, StateReading};
-use crate::model::{DataVersion, Revision};
-use crate::operation::{Failure, Outcome, Receipt};
+use crate::model::cluster::{ClusterReading, HostsNode, StateNode};
+use crate::model::{DataVersion, Observed, Revision};
+use crate::observation::ClusterObservation;
+use crate::operation::{Failure, Outcome, Receipt, Timestamp};
 use crate::plan::Counts;
 use crate::report::ending::Ending;
 
@@ -16,13 +17,17 @@ fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, String)> {
     let reading = ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
         hosts: Vec::new(),
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     };
-    let report = ReadingReport::of(&reading, &[], drift);
+    let report = ReadingReport::of(
+        ClusterObservation::without_records(reading),
+        drift,
+        Timestamp::UNIX_EPOCH,
+    );
     Some((report, "2026-01-02T03:04:05Z".to_owned()))
 }
 
@@ -51,7 +56,11 @@ fn drift(set: usize) -> Drift {
 fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
     let known = Observations {
         cluster: Some((
-            ReadingReport::of(&ClusterReading::default(), &[], drift(0)),
+            ReadingReport::of(
+                ClusterObservation::without_records(ClusterReading::never_synced()),
+                drift(0),
+                Timestamp::UNIX_EPOCH,
+            ),
             String::new(),
         )),
         look: Some(look("", Outcome::Failed(Failure::new("git is away")))),
@@ -128,7 +137,7 @@ fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
         ..Observations::default()
     };
     let stopped = crate::gate::stopped(
-        &known.cluster.as_ref().unwrap().0.cluster,
+        known.cluster.as_ref().unwrap().0.reading(),
         &Default::default(),
         None,
     );

@@ -5,7 +5,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{
-    ClusterStatus, Condition, Health, HealthReason, HealthState, HeldBack, Observed, SyncState, SyncStatus,
+    ClusterStatus, Condition, Health, HealthReason, HealthState, HeldBack, ObservationTimes, SyncState,
+    SyncStatus,
 };
 use crate::convergence::monitor::{self, Finding, Level};
 use crate::model::{listed, printable};
@@ -39,7 +40,7 @@ pub struct LocalStatus<'a> {
     /// Why the newest commit is not deployed.
     blockers: &'a [String],
     problems: &'a [String],
-    observed: &'a Observed,
+    observed: &'a ObservationTimes,
 }
 
 /// The JSON of `monitor`.
@@ -142,7 +143,10 @@ impl ClusterStatus {
             Some(HealthReason::RolledBack) => {
                 found.replaced(Level::Warning, &format!("Degraded: {}", health.message))
             }
-            Some(HealthReason::NoVerdict) => found.with_problem(Level::Warning, &health.message),
+            Some(HealthReason::NoVerdict) => {
+                let fault = reading.observation.fault_summary();
+                found.with_problem(Level::Warning, fault.as_ref().unwrap_or(&health.message))
+            }
             _ => found,
         };
         let is_checked = reading.drift != super::Drift::Unknown(super::UnknownDrift::NoRepository);

@@ -69,7 +69,7 @@ pub(crate) async fn fleet(
 ) -> Response {
     let rows = rows(&site.fleet.promoter.facts());
     let known = commit::read(&site, rows.iter().map(Revision::to_string).collect()).await;
-    let (report, facts) = (site.fleet_report(&caller), site.fleet.shown_facts());
+    let (report, facts) = (site.fleet_report(&caller), site.fleet.promoter.facts());
     let offers = Offers {
         site: &site,
         caller: &caller,

@@ -275,7 +275,7 @@ fn may(site: &RequestContext, caller: &Caller, role: Role) -> bool {
 
 /// Returns whether a cluster can be rolled back to a commit: one that failed there is never offered.
 fn can_return_to(status: &ClusterStatus, commit: &str) -> bool {
-    let Some(ledger) = status.reading.as_ref().and_then(|it| it.ledger.as_ref()) else {
+    let Some(ledger) = status.reading.as_ref().and_then(|it| it.ledger()) else {
         return true;
     };
     let verdict = ledger.verdicts.iter().find(|it| it.commit.as_str() == commit);

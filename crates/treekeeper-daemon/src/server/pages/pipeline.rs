@@ -56,7 +56,7 @@ impl Pipeline {
                     .flat_map(|stage| facts.members_of(stage));
                 Cell {
                     deployed: members
-                        .filter(|it| it.unreachable.is_none() && it.current() == Some(commit))
+                        .filter(|it| it.unavailable.is_none() && it.current() == Some(commit))
                         .count(),
                     offers: of_cell,
                     progress,

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{ClusterVersion, DataVersion, LiveNode, LiveTree, Text, ZnodePath, printable};
+use crate::model::{
+    ClusterVersion, DataVersion, LiveNode, LiveTree, Observed, RecordFault, Text, ZnodePath, printable,
+};
 
 /// The parent of the roster entries. A host's agent writes its entry when it starts and when it deploys.
 pub const ROSTER_PATH: &str = "/treekeeper/roster";
@@ -61,9 +63,27 @@ pub struct Drained {
 }
 
 impl super::ClusterReading {
+    /// Returns the faults of the roster, and of its entries for offline hosts. Only those show that a host is missing, or
+    /// has vanished during a deploy.
+    pub fn roster_faults(&self) -> Vec<&RecordFault> {
+        let Some(Fleet { roster, .. }) = &self.fleet else {
+            return Vec::new();
+        };
+
+        let mut faults = Vec::from_iter(roster.fault());
+        for (name, entry) in roster.partial().into_iter().flatten() {
+            if let Some(fault) = entry.fault()
+                && self.hosts.iter().all(|host| host.name != *name)
+            {
+                faults.push(fault);
+            }
+        }
+        faults
+    }
+
     /// Returns the hosts that went offline while they deployed a commit, and are not drained.
     pub fn vanished_hosts<'a>(&'a self, commit: &'a str) -> impl Iterator<Item = &'a String> {
-        let roster = self.fleet.iter().flat_map(|fleet| &fleet.roster);
+        let roster = self.fleet.iter().flat_map(Fleet::entries);
         let unfinished =
             roster.filter(move |(_, it)| it.drained.is_none() && it.unfinished_commit() == Some(commit));
         unfinished
@@ -73,11 +93,41 @@ impl super::ClusterReading {
 }
 
 impl RosterEntry {
-    /// Parses a roster entry; a damaged entry still counts as a host.
+    /// Parses a roster entry for a writer, which replaces a damaged entry.
     pub fn new(data: &[u8], data_version: DataVersion) -> RosterEntry {
         RosterEntry {
             data_version: Some(data_version),
-            ..serde_json::from_slice(data).unwrap_or_default()
+            ..RosterEntry::parse(data).unwrap_or_default()
+        }
+    }
+
+    fn parse(data: &[u8]) -> Result<RosterEntry, serde_json::Error> {
+        // An entry that was created by hand has no data.
+        if data.is_empty() {
+            return Ok(RosterEntry::default());
+        }
+        serde_json::from_slice(data)
+    }
+
+    /// Returns the entry in a znode. An unreadable entry still counts as a host in service.
+    fn observed(path: ZnodePath, node: &LiveNode) -> Observed<RosterEntry> {
+        let data_version = Some(node.version);
+        let fault = match RosterEntry::parse(&node.data) {
+            _ if node.is_unread() => RecordFault::Denied(path),
+            Err(error) => RecordFault::Damaged(path, error.to_string()),
+            Ok(entry) => {
+                return Observed::Known(RosterEntry {
+                    data_version,
+                    ..entry
+                });
+            }
+        };
+        Observed::Unreadable {
+            fault,
+            partial: Some(RosterEntry {
+                data_version,
+                ..RosterEntry::default()
+            }),
         }
     }
 
@@ -161,10 +211,10 @@ impl Rollout {
 }
 
 /// The roster and the rollout of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fleet {
     /// By name, safe to print as in [`super::Host`].
-    pub roster: BTreeMap<String, RosterEntry>,
+    pub roster: Observed<BTreeMap<String, Observed<RosterEntry>>>,
     /// The last rollout, if its znode exists.
     pub rollout: Option<Rollout>,
     /// The data version of the rollout's znode, if it exists.
@@ -175,22 +225,60 @@ impl Fleet {
     /// Extracts the roster and the rollout from the znodes that were read below `/treekeeper`.
     pub fn of(live: &LiveTree) -> Fleet {
         let find = |path: &'static str| live.find(&ZnodePath::fixed(path));
-        let hosts = find(ROSTER_PATH).into_iter();
-        let host = |id| {
-            let LiveNode { data, version, .. } = live.content(id);
+        let entry = |id| {
             (
                 printable(live.name(id)).into_owned(),
-                RosterEntry::new(data, *version),
+                RosterEntry::observed(live.path(id), live.content(id)),
             )
         };
+        let roster = match find(ROSTER_PATH) {
+            None => Observed::Known(BTreeMap::new()),
+            Some(id) if live.content(id).is_unread() => RecordFault::denied(ROSTER_PATH).into(),
+            Some(id) => Observed::Known(live.children(id).map(entry).collect()),
+        };
+
         let rollout = find(ROLLOUT_PATH)
             .map(|node| live.content(node))
             .filter(|node| !node.is_unread());
         Fleet {
-            roster: hosts.flat_map(|roster| live.children(roster)).map(host).collect(),
+            roster,
             rollout: rollout.and_then(|node| Rollout::new(&node.data)),
             rollout_version: rollout.map(|node| node.version),
         }
+    }
+
+    /// Returns a readable roster of these hosts, without a rollout.
+    pub fn of_hosts(hosts: impl IntoIterator<Item = (String, RosterEntry)>) -> Fleet {
+        let entries = hosts
+            .into_iter()
+            .map(|(name, entry)| (name, Observed::Known(entry)));
+        Fleet {
+            roster: Observed::Known(entries.collect()),
+            rollout: None,
+            rollout_version: None,
+        }
+    }
+
+    /// Adds a host that the configuration lists, unless the roster has it.
+    pub fn add_listed(&mut self, name: &str) {
+        let entries = match &mut self.roster {
+            Observed::Known(entries) => entries,
+            Observed::Unreadable { partial, .. } => partial.get_or_insert_default(),
+        };
+        entries
+            .entry(printable(name).into_owned())
+            .or_insert(Observed::Known(RosterEntry::default()));
+    }
+
+    /// Returns the hosts that are known to be on the roster, sorted by name.
+    pub fn entries(&self) -> impl Iterator<Item = (&String, &RosterEntry)> {
+        let entries = self.roster.partial().into_iter().flatten();
+        entries.filter_map(|(name, entry)| Some((name, entry.partial()?)))
+    }
+
+    /// Returns the entry of a host that is known to be on the roster.
+    pub fn entry(&self, name: &str) -> Option<&RosterEntry> {
+        self.roster.partial()?.get(name)?.partial()
     }
 }
 

@@ -8,8 +8,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 use super::roots::{self, RootNames, Roots};
-use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, StopNote};
-use crate::model::{ClusterVersion, DataVersion, Revision, SecretPaths, Zxid, hex, json_value, printable};
+use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, STATE_PATH, StopNote};
+use crate::model::{
+    ClusterVersion, DataVersion, Observed, RecordFault, Revision, SecretPaths, Zxid, hex, json_value,
+    printable,
+};
 
 /// The only schema of the state node that this release writes and reads.
 pub const STATE_SCHEMA: u32 = 1;
@@ -297,16 +300,16 @@ impl ClusterState {
     }
 }
 
-/// The state node as it was read.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum StateReading {
+/// The state znode as it was read. It is unreadable also if its data are of another release.
+pub type StateReading = Observed<StateNode>;
+
+/// The content of the state znode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StateNode {
     /// The znode is absent: treekeeper never synced the cluster, or the znode was removed by hand.
-    #[default]
     Absent,
     /// The state, and the data version that a write must expect.
     Present(Box<ClusterState>, DataVersion),
-    /// The node's data are of another release, or not ours at all.
-    Unreadable(String),
 }
 
 impl StateReading {
@@ -317,13 +320,13 @@ impl StateReading {
             schema: u32,
         }
         if data.len() > OWN_NODE_BYTES_MAX {
-            return StateReading::Unreadable(format!(
+            return damaged(format!(
                 "it has {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
                 data.len()
             ));
         }
         let other = |schema: u32| {
-            StateReading::Unreadable(format!(
+            damaged(format!(
                 "its schema is {schema}, but this release reads {STATE_SCHEMA}"
             ))
         };
@@ -331,11 +334,11 @@ impl StateReading {
             Ok(state) if state.schema != STATE_SCHEMA => other(state.schema),
             Ok(mut state) => {
                 state.created = Some(created);
-                StateReading::Present(Box::new(state), version)
+                Observed::Known(StateNode::Present(Box::new(state), version))
             }
             Err(error) => match serde_json::from_slice::<Schema>(data) {
                 Ok(Schema { schema }) if schema != STATE_SCHEMA => other(schema),
-                _ => StateReading::Unreadable(printable(&error.to_string()).into_owned()),
+                _ => damaged(error.to_string()),
             },
         }
     }
@@ -346,25 +349,30 @@ impl StateReading {
             return self;
         };
         let (mut state, version) = match self {
-            StateReading::Present(state, version) => (state, version),
+            Observed::Known(StateNode::Present(state, version)) => (state, version),
             other => return other,
         };
         match Roots::read(data) {
             Ok(Roots { roots, orphans, odd }) => {
                 (state.roots, state.orphans, state.odd_roots) = (roots, orphans, odd);
                 state.roots_version = Some(roots_version);
-                StateReading::Present(state, version)
+                Observed::Known(StateNode::Present(state, version))
             }
-            Err(error) => StateReading::Unreadable(printable(&format!("{ROOTS_PATH}: {error}")).into_owned()),
+            Err(error) => damaged(format!("{ROOTS_PATH}: {error}")),
         }
     }
 
     /// Returns the data version of the state, if it could be read.
     pub fn version(&self) -> Option<DataVersion> {
         match self {
-            StateReading::Present(_, version) => Some(*version),
+            Observed::Known(StateNode::Present(_, version)) => Some(*version),
             _ => None,
         }
+    }
+
+    /// Returns whether the state is known not to exist.
+    pub fn is_absent(&self) -> bool {
+        matches!(self, Observed::Known(StateNode::Absent))
     }
 
     /// Returns whether both the state and the list of roots exist.
@@ -375,8 +383,8 @@ impl StateReading {
     /// Returns the state if there is one.
     pub fn state(&self) -> Option<&ClusterState> {
         match self {
-            StateReading::Present(state, _) => Some(state),
-            StateReading::Absent | StateReading::Unreadable(_) => None,
+            Observed::Known(StateNode::Present(state, _)) => Some(state),
+            Observed::Known(StateNode::Absent) | Observed::Unreadable { .. } => None,
         }
     }
 
@@ -391,4 +399,8 @@ impl StateReading {
     pub fn is_applying(&self) -> bool {
         self.state().is_some_and(|state| state.phase == Phase::Applying)
     }
+}
+
+fn damaged(reason: String) -> StateReading {
+    RecordFault::damaged(STATE_PATH, reason).into()
 }

@@ -68,7 +68,7 @@ impl FailingHost {
         let failing = |host: &Host| {
             Some(FailingHost {
                 name: host.name.clone(),
-                version: host.version.clone(),
+                version: host.known_version().cloned(),
                 error: host.truncated_error()?,
             })
         };
@@ -91,7 +91,7 @@ impl FailedDeploy {
     /// commit.
     pub fn of(cluster: &ClusterReading) -> Option<FailedDeploy> {
         let commit = cluster.deployed().filter(|_| !cluster.state.is_applying())?;
-        let lacks_it = |host: &&Host| !host.version.as_ref().is_some_and(|version| version.is(&commit));
+        let lacks_it = |host: &&Host| !host.known_version().is_some_and(|version| version.is(&commit));
         let lagging: Vec<&Host> = cluster.hosts.iter().filter(lacks_it).collect();
         let is_retrying = |host: &Host| matches!(host.state.as_deref(), Some("deploying" | "waiting"));
         let failing = lagging
@@ -105,7 +105,7 @@ impl FailedDeploy {
         }
         let last_good = failing
             .chain(&lagging)
-            .find_map(|host| host.version.as_ref()?.revision());
+            .find_map(|host| host.known_version()?.revision());
         Some(FailedDeploy {
             commit,
             hosts,
@@ -136,6 +136,7 @@ fn shortened(error: &str) -> String {
 mod tests {
     use super::*;
     use crate::model::DataVersion;
+    use crate::model::Observed;
 
     fn note(hosts_data_version: Option<i32>) -> StopNote {
         StopNote {
@@ -164,10 +165,8 @@ mod tests {
     #[test]
     fn long_errors_are_cut() {
         let host = |error: &str| Host {
-            name: "web".to_owned(),
-            version: None,
             error: Some(error.to_owned()),
-            ..Host::default()
+            ..Host::new("web", Observed::Known(None))
         };
         assert_eq!(host("disk").truncated_error().as_deref(), Some("disk"));
         let cut = host(&"é".repeat(1_000)).truncated_error().unwrap();

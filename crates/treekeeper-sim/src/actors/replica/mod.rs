@@ -18,7 +18,7 @@ use treekeeper_core::exchange::agent::first;
 use treekeeper_core::model::{OnDrift, Revision};
 use treekeeper_core::notification::Outbox;
 use treekeeper_core::operation::Failure;
-use treekeeper_core::promotion::{Branch, Member, Stage};
+use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::reconciler::Schedule;
 
 use self::process::Process;
@@ -185,7 +185,7 @@ impl Fleet {
         let members = records.map(|record| Member {
             name: record.cluster.clone(),
             stage: self.stages.iter().position(|stage| stage.name == record.name),
-            unreachable: Some("it has not been read yet".to_owned()),
+            unavailable: Some(Unavailable::Unreachable("it has not been read yet".to_owned())),
             ..Member::default()
         });
         members.collect()

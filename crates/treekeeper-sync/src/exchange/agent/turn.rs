@@ -381,7 +381,7 @@ async fn slots<C: Client>(client: &C, parallel: Parallel) -> Result<usize, C::Er
         return Ok(count);
     }
     let roster = Scope::new(vec![ZnodePath::fixed(ROSTER_PATH)], Vec::new());
-    Ok(parallel.slots(&Fleet::of(&client.observe(&roster).await?).roster))
+    Ok(parallel.slots(&Fleet::of(&client.observe(&roster).await?)))
 }
 
 fn hold<W>(

@@ -1,6 +1,8 @@
 //! The gates and the requests before them: a gate that refuses leaves nothing behind.
 
 use super::*;
+use crate::model::Observed;
+use crate::model::cluster::StateNode;
 
 fn at(version: &str) -> ClusterReading {
     cluster(&format!("{{\"version\":{version}}}"), clean())
@@ -401,7 +403,7 @@ fn batches_ask_the_acls_first() {
 #[test]
 fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_ever() {
     let gone = ClusterReading {
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         ..old()
     };
     insta::assert_snapshot!(inside(gone.clone()).reading(old()).sync(), @"

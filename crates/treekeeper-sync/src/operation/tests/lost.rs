@@ -1,6 +1,8 @@
 //! Refused transactions and lost replies: the outcome is read, never guessed, and reported.
 
 use super::*;
+use crate::model::Observed;
+use crate::model::cluster::StateNode;
 
 const UNKNOWN: CommitAnswer = CommitAnswer::Unknown(String::new());
 
@@ -293,7 +295,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
         "{theirs}"
     );
     let gone = run(ClusterReading {
-        state: StateReading::Absent,
+        state: Observed::Known(StateNode::Absent),
         ..half()
     });
     assert!(

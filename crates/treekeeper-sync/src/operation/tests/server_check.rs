@@ -1,6 +1,8 @@
 //! The server-side dry run: its transactions, and the meaning of its answers.
 
 use super::*;
+use crate::model::Observed;
+use crate::model::cluster::StateNode;
 
 fn check_on_server(mut world: World, edit: impl FnOnce(&mut SyncOptions, &mut Context)) -> String {
     let (mut options, mut context) = (options(), context());
@@ -119,11 +121,11 @@ fn a_first_sync_is_asked_about_as_if_its_nodes_were_there() {
         readings: VecDeque::from([ClusterReading {
             hosts_node: None,
             hosts: Vec::new(),
-            state: StateReading::Absent,
+            state: Observed::Known(StateNode::Absent),
             history: None,
             denied: Vec::new(),
             is_state_gone: false,
-            ..ClusterReading::default()
+            ..ClusterReading::never_synced()
         }]),
         ..World::new()
     };

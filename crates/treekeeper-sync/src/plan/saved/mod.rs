@@ -15,9 +15,9 @@ use sha2::{Digest, Sha256};
 pub use compare::{Remaining, StaleItem};
 pub use write::{SavedPlanMetadata, write};
 
-use crate::model::cluster::{ClusterReading, StateReading};
+use crate::model::cluster::{ClusterReading, StateNode};
 use crate::model::remedy::{FileRemedy, Remedy};
-use crate::model::{Bump, DataVersion, HashKey, OnDrift, Overlay, Revision, Zxid, hex, printable};
+use crate::model::{Bump, DataVersion, HashKey, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable};
 
 /// The schema number, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 1;
@@ -80,7 +80,7 @@ fn hosts_base(cluster: &ClusterReading) -> Option<HostsBase> {
 }
 
 fn state_base(cluster: &ClusterReading) -> Option<StateBase> {
-    let StateReading::Present(state, DataVersion(data_version)) = &cluster.state else {
+    let Observed::Known(StateNode::Present(state, DataVersion(data_version))) = &cluster.state else {
         return None;
     };
     Some(StateBase {

@@ -1,9 +1,9 @@
 //! Tests of saved plans: their text, refusals, and the detection of every later change.
 
 use super::*;
-use crate::model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateReading};
+use crate::model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
 use crate::model::secret::SecretNames;
-use crate::model::{Bump, HashKey, Overlay, Revision};
+use crate::model::{Bump, HashKey, Observed, Overlay, Revision};
 use crate::plan::saved::{
     PlanBase, Remaining, SavedFault, SavedOptions, SavedPlan, SavedPlanMetadata, sealed, write,
 };
@@ -23,11 +23,11 @@ fn cluster(hosts: Option<(&str, i32)>, state: Option<(i32, i64, u64)>) -> Cluste
     let hosts_node = hosts.map(|(version, at)| {
         HostsNode::new(format!("{{\"version\":{version}}}").as_bytes(), DataVersion(at))
     });
-    let state = state.map_or(StateReading::Absent, |(at, czxid, generation)| {
+    let state = state.map_or(Observed::Known(StateNode::Absent), |(at, czxid, generation)| {
         let mut state = ClusterState::initial(LockStyle::Zktools, "somebody", "once");
         state.created = Some(Zxid(czxid));
         state.generation = generation;
-        StateReading::Present(Box::new(state), DataVersion(at))
+        Observed::Known(StateNode::Present(Box::new(state), DataVersion(at)))
     });
     ClusterReading {
         hosts_node,
@@ -36,7 +36,7 @@ fn cluster(hosts: Option<(&str, i32)>, state: Option<(i32, i64, u64)>) -> Cluste
         history: None,
         denied: Vec::new(),
         is_state_gone: false,
-        ..ClusterReading::default()
+        ..ClusterReading::never_synced()
     }
 }
 

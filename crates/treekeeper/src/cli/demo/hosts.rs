@@ -87,7 +87,7 @@ impl HostsCondition {
         };
         let has_it = |name: &&str| {
             let mut hosts = cluster.hosts.iter().filter(|host| host.name == **name);
-            hosts.any(|host| host.version.as_ref() == Some(&version) && host.state.as_deref() == Some("done"))
+            hosts.any(|host| host.known_version() == Some(&version) && host.state.as_deref() == Some("done"))
         };
         match self {
             HostsCondition::Canary => NAMES[..1].iter().all(has_it),

@@ -115,6 +115,7 @@ mod unchanged;
 mod unreadable;
 mod unreadable_hosts;
 mod unreadable_pauses;
+mod unreadable_records;
 mod validate;
 mod validation_rules;
 mod webhooks;

@@ -203,13 +203,12 @@ fn a_commit_is_neither_deploying_nor_unreachable_while_a_record_is_unreadable() 
 }
 
 #[test]
-fn the_health_is_unknown_without_any_of_its_records() {
+fn a_denied_roster_or_log_hides_only_its_own_facts() {
     let scene = Scene::synced(TREE);
     register(&scene.session, "web-1");
     enroll(&scene.session, &["web-1", "web-2"]);
-    scene.session.create("/treekeeper/pauses", NO_PAUSES);
     scene.session.create("/treekeeper/follow-up-failures", b"{}");
-    for name in ["roster", "roster/web-2", "pauses", "follow-up-failures"] {
+    for name in ["roster", "follow-up-failures"] {
         let path = format!("/treekeeper/{name}");
         hide(&scene.session, &path);
         assert_unknown(&scene, &path);

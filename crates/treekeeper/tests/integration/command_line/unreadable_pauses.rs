@@ -1,9 +1,6 @@
 //! Unreadable pauses and damaged records: a sync keeps a hotfix, and the status stays available.
 
-use treekeeper_testkit::waiting::wait;
-
 use super::unreadable_hosts::{hide, reveal};
-use crate::support::commands::desk::get;
 use crate::support::commands::scene::Scene;
 use crate::support::fleet::Fleet;
 
@@ -25,7 +22,7 @@ fn with_hotfix() -> Scene {
 #[test]
 fn a_sync_keeps_drift_and_warns_unless_it_can_read_what_is_held() {
     type Cause = fn(&Scene);
-    let faults: [(&str, Cause); 4] = [
+    let faults: [(&str, Cause); 5] = [
         ("no permission to read /treekeeper/pauses", |scene| {
             hide(&scene.session, PAUSES)
         }),
@@ -34,6 +31,10 @@ fn a_sync_keeps_drift_and_warns_unless_it_can_read_what_is_held() {
         }),
         ("cannot read /treekeeper/pauses", |scene| {
             scene.session.set(PAUSES, b"");
+        }),
+        ("cannot read /treekeeper/heals", |scene| {
+            scene.treekeeper.run(&["resume", "--heal", "/a"]).expect(0);
+            scene.session.create("/treekeeper/heals", b"damaged");
         }),
         ("no permission to read /treekeeper/heals", |scene| {
             scene.treekeeper.run(&["resume", "--heal", "/a"]).expect(0);
@@ -119,31 +120,4 @@ fn damaged_pauses_hide_neither_the_status_nor_a_verdict() {
     fleet.push(3);
     hide(session, "/treekeeper/promotion");
     assert!(state(&passed).contains("dev   unknown"), "{}", state(&passed));
-}
-
-#[test]
-fn a_damaged_ledger_makes_a_cluster_unknown_and_not_unreachable() {
-    let fleet = Fleet::new(&["dev-1"]);
-    fleet.configure("[[stage]]\nname = 'dev'\n");
-    let commit = fleet.push(1);
-    fleet.run("sync --wait --cluster dev-1").expect(0);
-    fleet.clusters["dev-1"].1.set("/treekeeper/promotion", b"{");
-    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
-    let server = format!(" --server http://{address}");
-    let shown = |command: &str| fleet.run(command).stdout;
-    wait("a failed poll", || {
-        let metrics = get(&address, "/metrics").1;
-        metrics.lines().any(|it| {
-            it.starts_with("treekeeper_reconcil") && it.contains("\"failed\"") && !it.ends_with(" 0")
-        })
-    });
-    for place in ["", &server] {
-        for command in ["fleet".to_owned(), format!("fleet --commit {commit}")] {
-            let printed = shown(&format!("{command}{place}"));
-            assert!(
-                printed.contains("unknown") && !printed.contains("unreachable"),
-                "{printed}"
-            );
-        }
-    }
 }

@@ -105,7 +105,9 @@ fn every_ledger_is_written_back_as_it_was_read() {
             let stored = znodes.iter().find(|it| it["path"] == LEDGER_PATH).unwrap()["data"]
                 .as_str()
                 .unwrap();
-            let written = Ledger::read(stored.as_bytes()).unwrap().to_bytes();
+            let written = serde_json::from_slice::<Ledger>(stored.as_bytes())
+                .unwrap()
+                .to_bytes();
             assert_eq!(String::from_utf8(written).unwrap(), stored, "{scene}");
         }
     }

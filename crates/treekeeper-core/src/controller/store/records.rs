@@ -1,0 +1,50 @@
+//! The one place that reads and decodes the ledger, the pauses and the heals.
+
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+
+use crate::controller::connection::ClusterClient;
+use crate::exchange::{Found, Node};
+use crate::model::pauses::PAUSES_PATH;
+use crate::model::{Observed, RecordFault};
+use crate::observation::Records;
+use crate::promotion::{LEDGER_PATH, Ledger};
+use crate::reconciler::HEALS_PATH;
+use crate::report::problem::Problem;
+
+/// Reads the records in one request.
+///
+/// # Errors
+/// Fails on a lost session.
+pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
+    let [ledger, pauses, heals] = session
+        .get_all_permitted([LEDGER_PATH, PAUSES_PATH, HEALS_PATH])
+        .await?;
+    let ledger = match ledger {
+        Found::Absent => Observed::Known(None),
+        found => decode::<Arc<Ledger>>(LEDGER_PATH, found).map(|ledger| Some(Arc::clone(ledger))),
+    };
+    Ok(Records {
+        ledger,
+        pauses: decode(PAUSES_PATH, pauses),
+        heals: decode(HEALS_PATH, heals),
+    })
+}
+
+/// Decodes a record that is about to be updated; `None` if it is absent. A damaged record is never overwritten.
+pub(super) fn for_update<T: DeserializeOwned>(path: &str, node: Option<Node>) -> Result<Option<T>, Problem> {
+    match node.map(|node| Observed::parse(path, &node.data)) {
+        None => Ok(None),
+        Some(Observed::Known(record)) => Ok(Some(record)),
+        Some(Observed::Unreadable { fault, .. }) => Err((&fault).into()),
+    }
+}
+
+fn decode<T: DeserializeOwned + Default>(path: &str, found: Found) -> Observed<T> {
+    match found {
+        Found::Absent => Observed::Known(T::default()),
+        Found::Data(data, _) => Observed::parse(path, &data),
+        _ => RecordFault::denied(path).into(),
+    }
+}

@@ -1,0 +1,138 @@
+//! One observation of a cluster: its stop, its commit, its ledger and its other records, read together.
+//!
+//! The status, the fleet's facts and `doctor` are all derived from this type, so they cannot disagree.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use crate::gate::HostRules;
+use crate::model::cluster::ClusterReading;
+use crate::model::follow_up::FollowUps;
+use crate::model::lock_queue::Contender;
+use crate::model::pauses::Pauses;
+use crate::model::{Observed, RecordFault};
+use crate::operation::HeldDrift;
+use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
+use crate::reconciler::{Heals, StoredHeals};
+
+/// The state of a cluster, apart from its managed tree.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterObservation {
+    pub cluster: ClusterReading,
+    /// The queue of the lock, starting with its holder.
+    pub contenders: Vec<Contender>,
+    pub records: Records,
+    pub follow_ups: FollowUps,
+    /// The stored ledger, brought up to date with `cluster`; `None` if the cluster is not watched.
+    pub verdicts: Option<Observed<Arc<Ledger>>>,
+}
+
+/// The records that restrict syncs and heals, as they are stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Records {
+    pub ledger: Observed<Option<Arc<Ledger>>>,
+    pub pauses: Observed<Pauses>,
+    pub heals: Observed<StoredHeals>,
+}
+
+impl ClusterObservation {
+    /// Returns the observation of a cluster that has only the znodes of this reading.
+    pub fn without_records(cluster: ClusterReading) -> ClusterObservation {
+        ClusterObservation {
+            cluster,
+            contenders: Vec::new(),
+            records: Records::absent(),
+            follow_ups: FollowUps::absent(),
+            verdicts: None,
+        }
+    }
+
+    /// Returns the verdicts, if the cluster is watched and they are known.
+    pub fn known_verdicts(&self) -> Option<&Arc<Ledger>> {
+        self.verdicts.as_ref()?.known().ok()
+    }
+
+    /// Returns the faults of the records that `cluster` does not hold.
+    pub fn record_faults(&self) -> Vec<&RecordFault> {
+        let Records {
+            ledger,
+            pauses,
+            heals,
+        } = &self.records;
+        let mut faults = Vec::from_iter(ledger.fault());
+        faults.extend(self.follow_ups.faults());
+        faults.extend(pauses.fault());
+        faults.extend(heals.fault());
+        faults.dedup();
+        faults
+    }
+
+    /// Returns why the health is unknown, if any record is unreadable; safe to print.
+    pub fn fault_summary(&self) -> Option<String> {
+        if let Some(fault) = self.cluster.state.fault().or(self.records.ledger.fault()) {
+            return Some(fault.to_string());
+        }
+        self.cluster
+            .host_fault_summary()
+            .or_else(|| self.record_faults().first().map(ToString::to_string))
+    }
+
+    /// Brings the verdict up to date with the hosts, for a command that cannot rely on a running health watch.
+    pub fn judge_hosts(&mut self, hosts: &HostRules, watch: &WatchRules, now: Timestamp) {
+        if let Some(Observed::Known(ledger)) = &mut self.verdicts {
+            Arc::make_mut(ledger).observe(&self.cluster, (hosts, watch), now);
+        }
+    }
+
+    /// Returns the cluster's part of the fleet's facts. It is unreadable without the state or the verdicts.
+    pub fn health(&self, hosts: &HostRules, now: Timestamp) -> Observed<ClusterHealth> {
+        let ledger = match &self.verdicts {
+            Some(Observed::Known(ledger)) => Arc::clone(ledger),
+            Some(Observed::Unreadable { fault, .. }) => return fault.clone().into(),
+            None => Arc::new(Ledger {
+                current: self.cluster.current(),
+                ..Ledger::default()
+            }),
+        };
+
+        let mut health = ClusterHealth::of(&self.cluster, ledger, hosts, now);
+        let pauses = self.records.pauses.partial();
+        if pauses.is_some_and(|pauses| pauses.syncing_until(now).is_some()) {
+            health.add_blocker(ClusterBlocker::Paused, "automatic syncs are paused");
+        }
+        if let Some(why) = self.fault_summary() {
+            health.add_blocker(ClusterBlocker::Unknown, &why);
+        }
+
+        // A stop and the failed verdicts count even without the state.
+        match self.cluster.state.fault() {
+            Some(fault) => Observed::Unreadable {
+                fault: fault.clone(),
+                partial: Some(health),
+            },
+            None => Observed::Known(health),
+        }
+    }
+}
+
+impl Records {
+    /// Returns the records of a cluster that has none of these znodes.
+    pub fn absent() -> Records {
+        Records {
+            ledger: Observed::Known(None),
+            pauses: Observed::Known(Pauses::default()),
+            heals: Observed::Known(StoredHeals::default()),
+        }
+    }
+
+    /// Returns the drift that a sync keeps because its healing is paused or contested, or may be.
+    pub fn held_drift(&self, now: Timestamp) -> HeldDrift {
+        match (self.pauses.known(), self.heals.known()) {
+            (Ok(pauses), Ok(heals)) => {
+                HeldDrift::at([pauses.unhealed_subtrees(now), Heals::contested(heals, now)].concat())
+            }
+            (Err(fault), _) | (_, Err(fault)) => HeldDrift::unknown(fault.to_string()),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Every record, denied and damaged, against every front end: the result is unknown, and names the record.
+
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+
+use super::unreadable_hosts::{hide, reveal};
+use crate::support::commands::desk::{get, state};
+use crate::support::fleet::Fleet;
+
+const RECORDS: [&str; 9] = [
+    "/treekeeper/state",
+    "/treekeeper/roots",
+    "/hosts/web-1",
+    "/treekeeper/roster/web-2",
+    "/treekeeper/pauses",
+    "/treekeeper/promotion",
+    "/treekeeper/follow-up-owed-1",
+    "/treekeeper/follow-up-failures",
+    "/treekeeper/heals",
+];
+
+/// The commands that run both with and without a daemon, and their exit codes.
+const COMMANDS: [(&str, i32); 3] = [
+    ("status --exit-code", 8),
+    ("fleet --exit-code", 8),
+    ("monitor --cluster", 1),
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Denied,
+    Damaged,
+}
+
+/// Returns a cluster in a stage with this health period, and its commit.
+fn synced(period: &str) -> (Fleet, String) {
+    let fleet = Fleet::new(&["dev-1"]);
+    fleet.configure(&(fleet.health(period, "report") + "[[stage]]\nname = 'dev'\n"));
+    let commit = fleet.push(1);
+    fleet.run("sync").expect(0);
+    fleet.clusters["dev-1"].1.create("/treekeeper/roster", b"");
+    (fleet, commit)
+}
+
+/// Calls `check` while each record is unreadable in each way, and repairs the record afterwards.
+fn with_each_fault(fleet: &Fleet, check: impl Fn(&str, Fault), await_repair: impl Fn()) {
+    let session = &fleet.clusters["dev-1"].1;
+    for path in RECORDS {
+        for fault in [Fault::Denied, Fault::Damaged] {
+            println!("{path}: {fault:?}");
+            let intact = session.try_get(path);
+            if intact.is_none() {
+                session.create(path, b"damaged");
+            }
+            match fault {
+                Fault::Denied => hide(session, path),
+                Fault::Damaged => {
+                    session.set(path, b"damaged");
+                }
+            }
+
+            check(path, fault);
+
+            reveal(session, path);
+            match intact {
+                Some((data, _)) => {
+                    session.set(path, &data);
+                }
+                None => session.delete(path),
+            }
+            await_repair();
+        }
+    }
+}
+
+/// Waits until the daemon has observed this very fault.
+fn await_fault(address: &str, path: &str, fault: Fault) {
+    wait("the daemon to name the record", || {
+        let view = get(address, "/api/v1/fleet").1;
+        view.contains(path)
+            && view.contains("no permission") == matches!(fault, Fault::Denied)
+            && state(address)["state"] == "unknown"
+    });
+}
+
+#[track_caller]
+fn assert_names(printed: &str, path: &str) {
+    assert!(printed.contains(path), "{printed}");
+    for word in ["healthy", "in-sync", "unreachable", "no version"] {
+        assert!(!printed.contains(word), "{word}: {printed}");
+    }
+}
+
+#[test]
+fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
+    let (fleet, _) = synced("0s");
+    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let await_health = || wait("good health", || state(&address)["health"]["status"] == "healthy");
+    await_health();
+
+    let check = |path: &str, fault| {
+        await_fault(&address, path, fault);
+        for server in [String::new(), format!(" --server http://{address}")] {
+            for (command, exit) in COMMANDS {
+                assert_names(
+                    &fleet.run(&format!("{command}{server}")).expect(exit).stdout,
+                    path,
+                );
+            }
+        }
+
+        let printed = fleet.run("status --json").expect(0).stdout;
+        assert_names(&printed, path);
+        assert_eq!(
+            serde_json::from_str::<Value>(&printed).unwrap()["health"]["status"],
+            "unknown"
+        );
+
+        let doctor: Value = serde_json::from_str(&fleet.run("doctor --json").expect(1).stdout).unwrap();
+        let mut findings = doctor["findings"].as_array().unwrap().iter();
+        assert!(
+            findings.any(|finding| finding["level"] == "fail" && finding["text"].to_string().contains(path)),
+            "{doctor}"
+        );
+
+        for page in ["/clusters/dev-1/", "/fleet"] {
+            let page = get(&address, page).1;
+            assert!(page.contains(path) && !page.contains(">healthy<"), "{page}");
+        }
+    };
+    with_each_fault(&fleet, check, await_health);
+}
+
+#[test]
+fn a_watched_commit_is_unknown_while_a_record_is_unreadable() {
+    let (fleet, commit) = synced("1h");
+    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let await_watch = || wait("the watch", || state(&address)["health"]["reason"] == "watching");
+    await_watch();
+
+    let check = |path: &str, fault| {
+        await_fault(&address, path, fault);
+        for server in [String::new(), format!(" --server http://{address}")] {
+            let printed = fleet
+                .run(&format!("fleet --commit {commit}{server}"))
+                .expect(0)
+                .stdout;
+            assert_names(&printed, path);
+            assert!(printed.contains("dev  unknown"), "{printed}");
+        }
+    };
+    with_each_fault(&fleet, check, await_watch);
+}
+
+#[test]
+fn stop_works_while_a_record_is_unreadable() {
+    let (fleet, commit) = synced("0s");
+    let check = |_: &str, _| {
+        fleet.run("stop").expect(0);
+        assert_eq!(fleet.version("dev-1"), Value::Null);
+    };
+    with_each_fault(&fleet, check, || {
+        fleet.run(&format!("resume {commit} --force")).expect(0);
+    });
+}

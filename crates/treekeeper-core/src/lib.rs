@@ -11,6 +11,7 @@ pub use treekeeper_sync::{
     access, action, convergence, exchange, gate, intervention, operation, plan, reconciler, snapshot, solr,
 };
 
+pub mod admission;
 pub mod controller;
 pub mod explain;
 pub mod notification;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::checker::DataRules;
-use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
@@ -286,8 +286,6 @@ fn start_daemons(scene: &Rc<Scene>) -> Vec<TaskId> {
         scene: scene.clone(),
         rules: ServiceRules {
             lock: scene.setting.locks[0],
-            is_daemon: true,
-            is_automatic: true,
             ..ServiceRules::default()
         },
         schedule,

@@ -10,6 +10,7 @@ use super::runtime::Runtime;
 use super::service::{Cancel, Service};
 use super::store::{pauses, records};
 use crate::action::{Action, ActionRequest};
+use crate::admission::StopResult;
 use crate::intervention::Ending;
 use crate::model::fleet_stop::FleetStop;
 use crate::report::conclusion::Conclusion;
@@ -36,7 +37,6 @@ pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .
 }
 
 /// Stops a cluster on behalf of the operator who requested the stop, and records in the cluster that it was applied.
-/// Returns false if the cluster already has that record.
 ///
 /// # Errors
 /// Fails if the stop or its record cannot be written. No sync may follow in that case.
@@ -45,12 +45,12 @@ pub(super) async fn apply<S: Service>(
     (cluster, stop): (&str, &FleetStop),
     link: &mut S::Connection,
     cancel: &Cancel<S>,
-) -> Result<bool, Problem> {
+) -> Result<StopResult, Problem> {
     // An operator may have stopped and resumed the cluster since the facts were read.
     let records = records::read(link.session()).await?;
     let stored = records.pauses.known()?;
     if !stop.is_after(stored.stops.iter().find(|it| it.names(cluster))) {
-        return Ok(false);
+        return Ok(StopResult::Obsolete);
     }
     let request = ActionRequest {
         action: Action::Stop,
@@ -74,5 +74,5 @@ pub(super) async fn apply<S: Service>(
     };
     pauses::update(link.session(), |stored| stored.with_stop(applied.clone()))
         .await
-        .map(|_| true)
+        .map(|_| StopResult::Applied)
 }

@@ -3,7 +3,7 @@
 //! The binary implements the traits with ZooKeeper, git and the system clock, and the simulator implements them with
 //! models, so both run the same code.
 
-mod admission;
+mod admit;
 pub mod changes;
 mod connection;
 pub mod daemon;
@@ -12,7 +12,6 @@ mod fleet_stop;
 mod membership;
 pub mod operate;
 mod promoter;
-mod request;
 mod runtime;
 mod service;
 pub mod signal;
@@ -26,8 +25,7 @@ mod written;
 pub use connection::{ClusterClient, Connection, WatchError, WatchedChanges, Watches, is_abort};
 pub use membership::Membership;
 pub use promoter::Promoter;
-pub use request::SyncRequest;
 pub use runtime::Runtime;
-pub use service::{Cancel, Round, Run, Service, ServiceRules, Session, Task};
+pub use service::{Cancel, Round, Run, Service, Session, Task};
 pub use source::{Fetched, Source};
 pub use written::Written;

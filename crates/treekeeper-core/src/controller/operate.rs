@@ -1,24 +1,37 @@
 //! The execution of an operation together with its follow-up steps.
 
-use super::admission;
-use super::connection::Connection;
+use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
+use super::store::ledger;
 use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::report::problem::Problem;
+
+/// The treatment of the steps that earlier operations have left owed, by an operation that writes nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backlog {
+    Run,
+    /// The daemon's watcher retries them, so that automatic work never waits for Solr.
+    LeftToWatcher,
+}
 
 /// Runs an operation, and then the steps that are owed.
-pub async fn operate<S: Service>(service: &S, task: Task<'_>, run: &mut Run<'_, S>) -> Receipt {
+pub async fn operate<S: Service>(
+    service: &S,
+    task: Task<'_>,
+    backlog: Backlog,
+    run: &mut Run<'_, S>,
+) -> Receipt {
     let mut receipt = Box::pin(service.drive(task, run)).await;
-    finish(service, &mut receipt, run).await;
+    finish(service, &mut receipt, backlog, run).await;
     receipt
 }
 
 /// Runs the follow-up steps of an operation.
-pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
+pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Backlog, run: &Run<'_, S>) {
     service.remember(receipt);
-    // A daemon's watcher retries the steps left by earlier operations, so that a poll never waits for Solr.
-    if !service.rules().is_automatic || matches!(receipt.outcome, Outcome::Applied) {
+    if backlog == Backlog::Run || matches!(receipt.outcome, Outcome::Applied) {
         follow_up(service, receipt, run).await;
     }
 }
@@ -26,17 +39,17 @@ pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_
 /// Runs the follow-up steps of a forced sync, after clearing an earlier failure of its commit.
 pub(super) async fn finish_forced<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
     if has_follow_up(service, receipt, run)
-        && let Err(problem) = admission::forgive(run.link.session(), receipt).await
+        && let Err(problem) = forgive(run.link.session(), receipt).await
     {
         service.remember(receipt);
         receipt.follow_up.end = FollowUpEnd::Owed(format!("cannot lift the commit's failure: {problem}"));
         return;
     }
-    finish(service, receipt, run).await;
+    finish(service, receipt, Backlog::Run, run).await;
 }
 
 /// Runs the steps that are owed after a sync or a restore, even if it wrote nothing itself.
-pub(super) async fn follow_up<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
+async fn follow_up<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
     if has_follow_up(service, receipt, run) {
         let steps = Steps {
             service,
@@ -53,4 +66,15 @@ fn has_follow_up<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -
     let has_ended_badly = matches!(receipt.outcome, Outcome::Unknown(_) | Outcome::LockHeld(_))
         || (!receipt.outcome.is_success() && is_cut_off);
     receipt.follow_up.sync_id.is_some() && !has_ended_badly
+}
+
+/// Clears the failure of a commit that a forced sync has deployed, so that the commit is watched again.
+///
+/// # Errors
+/// Fails if the ledger cannot be read or written.
+async fn forgive(session: &impl ClusterClient, receipt: &Receipt) -> Result<(), Problem> {
+    if let Some(commit) = receipt.revision.as_ref().filter(|_| receipt.outcome.is_success()) {
+        ledger::update(session, |ledger, _| ledger.forgive(commit, session.time())).await?;
+    }
+    Ok(())
 }

@@ -7,18 +7,17 @@ use std::time::Duration;
 use futures_util::Stream;
 
 use super::connection::Connection;
-use super::request::SyncRequest;
 use super::runtime::Runtime;
 use super::written::Written;
 use crate::action::ActionRequest;
-use crate::gate::HostRules;
+use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::intervention;
-use crate::model::cluster::{ClusterReading, LockStyle, Meaning};
+use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{Owed, Step, StepResult};
 use crate::model::{OnDrift, Revision, ZnodePath};
-use crate::operation::{Event, Mode, Receipt};
+use crate::operation::{Event, Receipt};
 use crate::plan::DriftFingerprint;
-use crate::promotion::{Facts, Member, OnFailure, StageRecord, WatchRules};
+use crate::promotion::{Facts, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
@@ -115,38 +114,10 @@ pub trait Service: Clone {
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;
 }
 
-/// The settings of a service that affect the controller's decisions.
-#[derive(Clone, Debug, Default)]
-pub struct ServiceRules {
-    /// The acting user, such as `user@machine`.
-    pub actor: String,
-    pub lock: LockStyle,
-    pub hosts: HostRules,
-    /// `None` if deployments are not watched.
-    pub watch: Option<WatchRules>,
-    /// Whether a check runs a program or requests a URL; otherwise only the hosts decide.
-    pub has_probe: bool,
-    /// Whether any reloads or required commands can follow a write.
-    pub has_steps: bool,
-    /// The configured response to a commit that a reload or a required command refuses.
-    pub on_refusal: Option<OnFailure>,
-    /// Whether a commit that passes here is promoted.
-    pub is_in_stage: bool,
-    /// The stage whose gates apply.
-    pub stage: Option<StageRecord>,
-    /// The name of the cluster's section, if the gates of a fleet apply to it.
-    pub section: Option<String>,
-    /// The tip of the branch, if the caller has fetched it.
-    pub newest: Option<Revision>,
-    pub is_daemon: bool,
-    /// Whether this is a daemon's automatic work, after which the watcher responds to failures and retries owed steps.
-    pub is_automatic: bool,
-}
-
 /// An operation on the tree of a commit.
 pub enum Task<'a> {
     /// A sync, a rollback or a plan.
-    Sync(&'a SyncRequest, Mode),
+    Sync(&'a SyncRequest, &'a Clearance),
     /// A comparison of the live tree, or of one subtree, with the deployed commit.
     Compare(&'a Compared, Option<ZnodePath>),
     /// A heal of exactly these changes.

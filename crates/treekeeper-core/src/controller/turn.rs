@@ -7,29 +7,25 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::admission;
 use super::connection::{ClusterClient, Connection};
-use super::request::SyncRequest;
 use super::service::{Service, Session};
 use super::store::{ledger, records};
 use crate::model::Revision;
-use crate::promotion::{Facts, Ledger, Member, StageRecord, SyncTarget, Turn, Wait};
+use crate::promotion::{Facts, Ledger, Member, Turn, Wait};
 
-/// Claims a turn for a request that the stage has admitted, or withholds the commit. Updates `facts` with the claims
-/// that were read.
+/// Claims a cluster's turn for a commit that its stage has admitted. Updates `facts` with the claims that were read.
+///
+/// # Errors
+/// Returns the wait if other clusters hold all turns, or too few witnesses have stored the claim.
 pub async fn claim<S: Service>(
     service: &S,
     facts: &mut Facts,
-    stage: &StageRecord,
-    request: &mut SyncRequest,
-) {
-    let commit = request.revision.as_deref().and_then(Revision::parse);
-    let (Some(commit), Some(member)) = (commit, facts.member(&stage.cluster).cloned()) else {
-        return;
+    cluster: &str,
+    commit: &Revision,
+) -> Result<(), Wait> {
+    let Some(member) = facts.member(cluster).cloned() else {
+        unreachable!("only a member of the fleet needs a turn")
     };
-    if !request.admission.withheld.is_empty() || !facts.needs_claim(&member, &commit) {
-        return;
-    }
     let turn = Turn {
         commit: commit.clone(),
         cluster: member.name.clone(),
@@ -59,13 +55,14 @@ pub async fn claim<S: Service>(
                 .clone_from(&turns);
         }
     }
-    let unconfirmed = || Wait::Witnesses {
-        names: witnesses.iter().map(|it| it.name.clone()).collect(),
-    };
-    let wait = facts
-        .turn_wait(&member, &commit)
-        .or_else(|| (confirmed < needed).then(unconfirmed));
-    admission::set_target(request, SyncTarget { commit, wait }, Some(&stage.name));
+
+    match facts.turn_wait(&member, commit) {
+        Some(wait) => Err(wait),
+        None if confirmed < needed => Err(Wait::Witnesses {
+            names: witnesses.iter().map(|it| it.name.clone()).collect(),
+        }),
+        None => Ok(()),
+    }
 }
 
 /// Removes a cluster's claims on commits that it never deployed, unless a sync is running there.

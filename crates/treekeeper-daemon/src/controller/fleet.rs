@@ -232,7 +232,7 @@ impl Fleet {
         clusters.sort_by_key(|cluster| facts.stage(cluster.stage.as_deref().unwrap_or_default()));
         let mut asked = Vec::new();
         for cluster in &clusters {
-            // A named commit is planned without the gates of a stage, so that the plans of several stages fold.
+            // All stages plan the tip, so that their plans fold.
             let tip = facts
                 .branch
                 .tip()
@@ -245,7 +245,7 @@ impl Fleet {
             let query = Query::Plan(Preview::Sync(SyncPreview {
                 revision,
                 fetch,
-                ..preview.clone()
+                ..preview.for_fleet()
             }));
             asked.push(cluster.read(query));
         }

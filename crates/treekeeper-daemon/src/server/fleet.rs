@@ -183,18 +183,15 @@ impl RequestContext {
         let options = options
             .map_err(|error| Problem::usage(format!("invalid `options`: {error}")))?
             .unwrap_or_default();
-        let revision = commit.as_ref().map(Revision::to_string).or(options.revision);
-        let mut plan = self
-            .fleet
-            .plan(
-                is_wanted,
-                &SyncPreview {
-                    revision,
-                    check: false,
-                    ..options
-                },
-            )
-            .await;
+        let preview = match (planned.grant, &commit) {
+            (Some(action), Some(commit)) => SyncPreview::of_grant(action, commit),
+            _ => SyncPreview {
+                revision: commit.as_ref().map(Revision::to_string).or(options.revision),
+                check: false,
+                ..options
+            },
+        };
+        let mut plan = self.fleet.plan(is_wanted, &preview).await;
         plan.options.clone_from(&planned.options);
         if let (Some(action), stage @ Some(_), Some(commit)) =
             (planned.grant, planned.stage.as_deref(), &planned.commit)

@@ -2,6 +2,7 @@
 //!
 //! Every reachable cluster of the fleet stores the record. A cluster's own copy shows that the stop was applied there.
 
+use super::{printable, utc};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,21 @@ pub struct FleetStop {
 }
 
 impl FleetStop {
+    /// Returns who, when and why, as the end of a sentence about a stop that has not arrived yet; safe to print.
+    pub fn reported(&self) -> String {
+        let why = self
+            .reason
+            .as_ref()
+            .map(|reason| format!(": {reason}"))
+            .unwrap_or_default();
+        let text = format!(
+            "by {} since {}{why} (stored in another cluster until the next sync)",
+            self.by,
+            utc(self.at)
+        );
+        printable(&text).into_owned()
+    }
+
     /// Returns whether the record applies to this cluster.
     pub fn names(&self, cluster: &str) -> bool {
         self.clusters

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
-use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::model::OnDrift;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_core::reconciler::{Drift, Schedule};
@@ -154,8 +154,6 @@ fn cluster_settings(scene: Rc<Scene>, cluster: usize, stage: &Stage) -> ClusterS
             cluster: name.clone(),
         }),
         section: Some(name),
-        is_daemon: true,
-        is_automatic: true,
         ..ServiceRules::default()
     };
     ClusterSettings {

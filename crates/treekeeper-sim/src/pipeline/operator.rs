@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use treekeeper_core::action::{Action, ActionRequest, HealBody, Overrides, SyncBody};
+use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::daemon::queue;
-use treekeeper_core::controller::{Connection, Run, Runtime, Service as _, SyncRequest, deploy};
+use treekeeper_core::controller::{Connection, Run, Runtime, Service as _, deploy};
 use treekeeper_core::intervention::Command;
-use treekeeper_core::operation::Mode;
 use treekeeper_core::promotion::{CommitAction, Grant};
 
 use super::author::PATHS;
@@ -119,7 +119,7 @@ async fn plain_sync(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
         updates: &(),
         cancel: &Token::default(),
     };
-    let synced = deploy::sync(&service, SyncRequest::default(), Mode::Apply, &mut run).await;
+    let synced = deploy::sync(&service, &SyncRequest::default(), &Trigger::Command, &mut run).await;
     link.close().await;
     synced.ok().map(|_| {
         fleet.clusters[cluster]

@@ -23,6 +23,8 @@ pub struct Admission {
     pub failed_trees: Vec<(Revision, String)>,
     /// Why every new commit is refused, with the remedy.
     pub closed: Option<(String, LiftBlocker)>,
+    /// For a preview: the author, the time and the reason of a stored stop that the sync would apply first.
+    pub stored_stop: Option<String>,
 }
 
 /// A commit that may not be deployed now.

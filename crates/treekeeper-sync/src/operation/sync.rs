@@ -59,7 +59,17 @@ impl Operation {
     fn refuse_when_stopped(&mut self) -> Option<Request> {
         let cluster = &self.cluster;
         let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
-        let blocker = gate::stopped(cluster, &self.options.policy, self.stop_seen);
+        let stored = self
+            .options
+            .admission
+            .stored_stop
+            .clone()
+            .map(|note| Blocker::Stopped {
+                note: Some(note),
+                since: None,
+                hosts: Vec::new(),
+            });
+        let blocker = gate::stopped(cluster, &self.options.policy, self.stop_seen).or(stored);
         if self.options.mode == Mode::Plan {
             self.receipt.blockers.extend(blocker);
             return None;

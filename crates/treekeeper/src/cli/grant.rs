@@ -103,14 +103,12 @@ impl GrantArgs {
         }
         let settings = global.fleet()?;
         let (mut request, mut facts) = surveyed(&settings, &action, reason)?;
-        let planned = SyncPreview {
-            revision: Some(request.commit.to_string()),
-            ..SyncPreview::default()
-        };
+        let planned = SyncPreview::of_grant(request.action, &request.commit);
         let judged = ruling(&request, &facts);
         if self.dry_run || (judged.is_ok() && !global.json) {
-            let plan =
-                block_on(async |cancel| fleet::plan(&settings, request.stage, &planned, &cancel).await)?;
+            let plan = block_on(async |cancel| {
+                fleet::plan(&settings, request.stage, &planned, Some(&facts), &cancel).await
+            })?;
             if self.dry_run && judged.is_err() && global.json {
                 return judged.map(|_| Exit::Done);
             }

@@ -12,8 +12,9 @@ use treekeeper::app::deploy::sync::sync;
 use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::settings::Settings;
 use treekeeper::engine::{self, Connection, Job, UpdateStream, drive, updates};
+use treekeeper_core::admission::Clearance;
 use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::operation::{Event, Mode, Outcome, Receipt, Timestamp};
+use treekeeper_core::operation::{Event, Outcome, Receipt, Timestamp};
 use treekeeper_testkit::waiting;
 
 use crate::support::in_process;
@@ -52,7 +53,8 @@ impl Engine {
         let mut syncer = self.syncer.clone();
         syncer.policy.lock_wait = std::time::Duration::from_secs(lock_wait);
         let repository = self.settings.repository().unwrap();
-        sync(&syncer, &repository, &SyncRequest::default(), Mode::Apply)
+        let request = SyncRequest::default();
+        sync(&syncer, &repository, &request, &Clearance::ungated(&request))
     }
 
     /// Syncs to the end on a link.

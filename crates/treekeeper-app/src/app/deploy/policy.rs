@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_core::admission::Clearance;
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
@@ -14,9 +15,7 @@ use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{
     Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, SyncGrants, ZnodePath, printable,
 };
-use treekeeper_core::operation::{
-    BackupRules, CommitChoice, Context, FollowUpRules, Hook, Mode, SyncOptions,
-};
+use treekeeper_core::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, WireSizes};
 use treekeeper_core::reconciler::Drift;
 
@@ -178,14 +177,14 @@ impl SyncPolicy {
     }
 
     /// Returns the options of a sync, from a request and this policy. The repository's settings are added later.
-    pub fn options(&self, request: &SyncRequest, mode: Mode) -> SyncOptions {
+    pub fn options(&self, request: &SyncRequest, clearance: &Clearance) -> SyncOptions {
         let grants = SyncGrants {
-            rewind: request.grants.rewind || self.any_history,
-            prune_roots: self.prunes_roots(request.grants.prune_roots),
-            ..request.grants
+            rewind: clearance.grants.rewind || self.any_history,
+            prune_roots: self.prunes_roots(clearance.grants.prune_roots),
+            ..clearance.grants
         };
         SyncOptions {
-            mode,
+            mode: request.mode,
             policy: Policy {
                 intent: match request.intent {
                     Intent::Deploy if self.repairs(request.on_drift) => Intent::Repair,
@@ -194,7 +193,7 @@ impl SyncPolicy {
                 grants,
                 lock: self.lock,
             },
-            wanted: match request.revision {
+            wanted: match clearance.revision {
                 Some(_) => CommitChoice::Named,
                 None => CommitChoice::Newest,
             },
@@ -204,14 +203,14 @@ impl SyncPolicy {
             on_drift: self.on_drift(request, OnDrift::default()),
             is_on_drift_default: self.chosen_on_drift(request).is_none(),
             overwrite: request.overwrite.clone(),
-            held: request.held.clone(),
+            held: clearance.held.clone(),
             is_comparison: false,
             take_over: [self.take_over.as_slice(), &request.take_over].concat(),
             removable_configsets: request.removable_configsets.clone(),
             allowed_roots: self.allowed_roots.clone(),
             path: String::new(),
             was_synced: false,
-            admission: request.admission.clone(),
+            admission: clearance.gates.clone(),
             rules: self.rules.clone(),
         }
     }

@@ -1,7 +1,7 @@
 //! Turns the options of an action into the request of a sync.
 
 use treekeeper_core::action::Overrides;
-pub use treekeeper_core::controller::SyncRequest;
+pub use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::model::{Intent, OnDrift, SyncGrants};
 
 use crate::app::problem::Problem;

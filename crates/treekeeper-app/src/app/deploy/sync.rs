@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_core::admission::Clearance;
 use treekeeper_core::model::{Bump, Intent, OnDrift, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
 use treekeeper_core::plan::DriftFingerprint;
@@ -16,17 +17,20 @@ use crate::app::repository::Repository;
 use crate::app::repository::memory::GenerationRecord;
 use crate::engine::Job;
 
-/// Returns the job that syncs, rolls back, or only plans, depending on `mode`.
-pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> Job {
-    let operation = operation(syncer, repository, request, mode);
-    let source = repository.source(request.revision.as_deref());
+/// Returns the job that syncs, rolls back, applies a saved plan, or only plans.
+pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, clearance: &Clearance) -> Job {
+    if let Some(saved) = &request.saved {
+        return apply(syncer, repository, saved, request, clearance);
+    }
+    let operation = operation(syncer, repository, request, clearance);
+    let source = repository.source(clearance.revision.as_deref());
     syncer.job(
         if request.check {
             operation.with_server_check()
         } else {
             operation
         },
-        Some(if request.is_fetched {
+        Some(if clearance.is_fetched {
             source.mirror_first()
         } else {
             source
@@ -69,11 +73,12 @@ fn again(
     adjust: impl FnOnce(&mut SyncOptions),
 ) -> Job {
     let request = SyncRequest {
+        mode,
         revision: Some(deployed.source.as_str().to_owned()),
         on_drift: Some(OnDrift::Overwrite),
         ..SyncRequest::default()
     };
-    let mut options = options(syncer, repository, &request, mode);
+    let mut options = options(syncer, repository, &request, &Clearance::ungated(&request));
     adjust(&mut options);
     if deployed.source != deployed.revision {
         // A heal never changes the version of the hosts.
@@ -95,10 +100,15 @@ fn again(
 }
 
 /// Returns the job that applies exactly a saved plan or nothing. The plan's revision overrides that of `request`.
-pub fn apply(syncer: &Syncer, repository: Repository, saved: Arc<SavedPlan>, request: &SyncRequest) -> Job {
-    let repository = repository.at(&saved.options.path);
+fn apply(
+    syncer: &Syncer,
+    repository: &Repository,
+    saved: &Arc<SavedPlan>,
+    request: &SyncRequest,
+    clearance: &Clearance,
+) -> Job {
     let source = repository.source(Some(saved.revision.as_str())).mirror_first();
-    let mut options = options(syncer, &repository, request, Mode::Apply);
+    let mut options = options(syncer, repository, request, clearance);
     // The saved mode already includes the repository's.
     options.is_on_drift_default = false;
     // A mode that keeps drift has determined the saved operations; `refuse` only checks them.
@@ -109,7 +119,10 @@ pub fn apply(syncer: &Syncer, repository: Repository, saved: Arc<SavedPlan>, req
         (saved, None) => saved,
     };
     let context = syncer.context();
-    syncer.job(Operation::apply(saved, options, context), Some(source))
+    syncer.job(
+        Operation::apply(Arc::clone(saved), options, context),
+        Some(source),
+    )
 }
 
 /// Plans against a snapshot, without ZooKeeper.
@@ -120,22 +133,33 @@ pub fn plan_against(
     request: &SyncRequest,
 ) -> Job {
     syncer.job(
-        operation(syncer, repository, request, Mode::Plan).under(snapshot.redaction.clone()),
+        operation(syncer, repository, request, &Clearance::ungated(request))
+            .under(snapshot.redaction.clone()),
         Some(repository.source(request.revision.as_deref())),
     )
 }
 
-fn operation(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> Operation {
+fn operation(
+    syncer: &Syncer,
+    repository: &Repository,
+    request: &SyncRequest,
+    clearance: &Clearance,
+) -> Operation {
     let mut context = syncer.context();
     context.backup.is_declined = request.no_backup;
     context.lock_wait = context.lock_wait.max(request.lock_wait_min);
-    Operation::sync(options(syncer, repository, request, mode), context)
+    Operation::sync(options(syncer, repository, request, clearance), context)
 }
 
-fn options(syncer: &Syncer, repository: &Repository, request: &SyncRequest, mode: Mode) -> SyncOptions {
+fn options(
+    syncer: &Syncer,
+    repository: &Repository,
+    request: &SyncRequest,
+    clearance: &Clearance,
+) -> SyncOptions {
     SyncOptions {
         path: repository.path().to_owned(),
         was_synced: syncer.memory.as_ref().is_some_and(GenerationRecord::was_synced),
-        ..syncer.policy.options(request, mode)
+        ..syncer.policy.options(request, clearance)
     }
 }

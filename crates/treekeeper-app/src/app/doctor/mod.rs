@@ -11,7 +11,7 @@ mod verdict;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::layer::{self, Rules};
 use treekeeper_core::model::ZnodePath;

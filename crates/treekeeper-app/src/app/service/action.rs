@@ -13,7 +13,7 @@ use treekeeper_core::controller::store::records;
 use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_core::model::Intent;
 use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::operation::{Failure, Mode, Outcome, Receipt, Timestamp};
+use treekeeper_core::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
@@ -301,7 +301,7 @@ impl ClusterService {
         if overrides.drop_reload {
             dropped = Some(Line::Text(drop_owed(run.link.session()).await?));
         }
-        let sync = async |run: &mut Run<'_>| Box::pin(self.sync(request, Mode::Apply, run)).await;
+        let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
         let receipt = self.adopting(overrides, run, sync).await?;
         let is_unpruned =
             overrides.prune_roots && !overrides.repair && matches!(receipt.outcome, Outcome::InSync);
@@ -323,7 +323,7 @@ impl ClusterService {
             reviewed: rollback.commit.clone(),
             ..request
         };
-        let mut receipt = Box::pin(self.sync(request, Mode::Apply, run)).await?;
+        let mut receipt = Box::pin(self.sync(&request, run)).await?;
         receipt.warnings.splice(..0, warnings);
         Ok(self.of_receipt(receipt, Command::Rollback))
     }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::ActionRequest;
-use treekeeper_core::controller::{Round, Service, ServiceRules, Task, Written};
+use treekeeper_core::admission::ServiceRules;
+use treekeeper_core::controller::{Round, Service, Task, Written};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
@@ -54,8 +55,6 @@ impl Service for ClusterService {
             stage: self.stage(),
             section: self.gates.as_ref().map(|it| it.cluster.clone()),
             newest: self.newest.clone(),
-            is_daemon: self.is_daemon,
-            is_automatic: self.is_daemon && syncer.is_none_or(|it| it.order.is_none()),
         }
     }
 
@@ -228,7 +227,7 @@ impl ClusterService {
     fn job(&self, task: Task<'_>) -> Result<Job, Problem> {
         let (syncer, repository) = (self.syncer()?, self.repository()?);
         Ok(match task {
-            Task::Sync(request, mode) => sync::sync(syncer, repository, request, mode),
+            Task::Sync(request, clearance) => sync::sync(syncer, repository, request, clearance),
             Task::Compare(deployed, within) => sync::drift(syncer, repository, deployed, within),
             Task::Heal(deployed, reverts) => sync::heal(syncer, repository, deployed, reverts),
         })

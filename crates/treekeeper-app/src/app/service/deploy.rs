@@ -4,40 +4,35 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::operate::Backlog;
 use treekeeper_core::controller::{Service, deploy, operate};
 use treekeeper_core::model::{OnDrift, Revision};
-use treekeeper_core::operation::{Mode, Receipt};
+use treekeeper_core::operation::Receipt;
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::conclusion::Conclusion;
 
 use super::{ClusterService, Run};
+use crate::app::deploy::plan_file;
 use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::rollback::{Target, deployed_before};
-use crate::app::deploy::{plan_file, sync};
 use crate::app::problem::Problem;
 use crate::app::promotion::wait::{GRACE, Wait};
 use crate::engine::{self, Job, Updates};
 use crate::zk::Session;
 
 impl ClusterService {
-    /// Syncs, rolls back or only plans, after adding the holds and the gates of verdicts and stages to the request.
+    /// Runs an operator's sync or rollback.
     ///
     /// # Errors
-    /// Fails if a gate cannot be evaluated, or the commit is not the reviewed one. The outcome of the operation itself
-    /// is in the receipt.
-    pub async fn sync(
-        &self,
-        request: SyncRequest,
-        mode: Mode,
-        run: &mut Run<'_>,
-    ) -> Result<Receipt, Problem> {
-        deploy::sync(self, request, mode, run).await
+    /// See [`deploy::sync`].
+    pub async fn sync(&self, request: &SyncRequest, run: &mut Run<'_>) -> Result<Receipt, Problem> {
+        deploy::sync(self, request, &self.operator, run).await
     }
 
     /// Runs a job, and then the pending steps after the write.
     pub(super) async fn operate(&self, job: Job, run: &mut Run<'_>) -> Receipt {
         let mut receipt = Box::pin(engine::drive(job, run.link, run.updates, run.cancel)).await;
-        operate::finish(self, &mut receipt, run).await;
+        operate::finish(self, &mut receipt, Backlog::Run, run).await;
         receipt
     }
 
@@ -107,21 +102,20 @@ impl ClusterService {
     pub(super) async fn apply_saved(
         &self,
         saved: &Arc<SavedPlan>,
-        mut request: SyncRequest,
+        request: SyncRequest,
         run: &mut Run<'_>,
     ) -> Result<Receipt, Problem> {
-        request.revision = self.stage().map(|_| saved.revision.to_string());
-        let facts = deploy::admit(self, &mut request, Mode::Apply, run).await?;
-        let (syncer, repository) = (self.syncer()?, self.repository()?.clone());
-        let job = sync::apply(syncer, repository.clone(), Arc::clone(saved), &request);
-        let mut receipt = self.operate(job, run).await;
-        deploy::release_turn(self, facts.as_ref(), &receipt, run).await;
+        let request = SyncRequest {
+            // Outside a stage, naming the commit would override an earlier failure of it.
+            revision: self.stage().map(|_| saved.revision.to_string()),
+            saved: Some(Arc::clone(saved)),
+            ..request
+        };
         let service = ClusterService {
-            repository: Ok(repository.at(&saved.options.path)),
+            repository: Ok(self.repository()?.clone().at(&saved.options.path)),
             ..self.clone()
         };
-        deploy::conclude(&service, &mut receipt, run).await;
-        Ok(receipt)
+        service.sync(&request, run).await
     }
 
     /// Resolves the target of a rollback to a commit, tag or branch, with warnings about the history.

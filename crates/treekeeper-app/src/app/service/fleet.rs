@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::ServiceRules;
+use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::{records, status};
 use treekeeper_core::model::{Observed, Revision};
 use treekeeper_core::observation::Records;
@@ -21,7 +21,7 @@ use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::status::ClusterStatus;
 
 use super::answer::{Answer, StatusAnswer};
-use super::query::{Preview, Query, SyncPreview};
+use super::query::{Preview, Purpose, Query, SyncPreview};
 use super::{ClusterService, FleetFacts, FleetGates, Run};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
@@ -289,7 +289,8 @@ async fn status(service: &ClusterService, cancel: &CancellationToken) -> Result<
     answer
 }
 
-/// Plans a sync in the clusters of one stage, or in all of them, in the order of the stages.
+/// Plans a sync in the clusters of one stage, or in all of them, in the order of the stages. The preview of a
+/// promotion needs the `surveyed` facts.
 ///
 /// # Errors
 /// Fails if a repository cannot be used or fetched. A cluster without a plan is part of the result.
@@ -297,6 +298,7 @@ pub async fn plan(
     fleet: &FleetSettings,
     stage: Option<usize>,
     preview: &SyncPreview,
+    surveyed: Option<&Facts>,
     cancel: &CancellationToken,
 ) -> Result<FleetPlan, Problem> {
     let (members, repositories) = (fleet.members(), fleet.repositories()?);
@@ -311,10 +313,22 @@ pub async fn plan(
             entry.insert(engine::resolve(source, cancel).await?);
         }
     }
+
+    // The clusters are read once for all plans.
+    let preview = &preview.for_fleet();
+    let facts = Arc::new(match surveyed {
+        Some(facts) => facts.clone(),
+        None if preview.purpose == Purpose::Sync => Facts::default(),
+        None => Facts {
+            members: self::members(fleet, |_| false, cancel).await?,
+            ..Facts::default()
+        },
+    });
     let plan = async |place: &usize| {
         let (repository, (updates, _)) = (&repositories[*place], engine::updates());
         let commit = &commits[&repository.origin()];
         let service = ClusterService::of_member(&fleet.clusters[*place], repository)?
+            .in_fleet(&fleet.clusters[*place], facts.clone())
             .with_known_tip(Some(commit.clone()));
         let revision = preview.revision.as_ref().map(|_| commit.to_string());
         let query = Query::Plan(Preview::Sync(SyncPreview {

@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::admission::Trigger;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::promotion::{Facts, Member, StageRecord};
@@ -38,7 +39,7 @@ use crate::zk::SessionOptions;
 pub use action::check_action;
 pub use answer::{Answer, Format, Output, Printed, StatusAnswer, View, WithCommits};
 pub use performed::{ActionResult, Detail};
-pub use query::{Preview, Query, SyncPreview};
+pub use query::{Preview, Purpose, Query, SyncPreview};
 
 /// The service of one cluster. A part that cannot be used fails only the requests that need it, so that an error in
 /// `[solr]` never blocks a stop.
@@ -54,8 +55,10 @@ pub struct ClusterService {
     gates: Option<FleetGates>,
     /// The tip of the branch, if the caller has fetched it.
     newest: Option<Revision>,
-    /// Whether the service runs in a daemon, whose watcher responds to failures and retries pending steps.
+    /// Whether the service runs in a daemon, which limits waits and caches commits.
     is_daemon: bool,
+    /// The trigger of an operator's syncs and rollbacks.
+    operator: Trigger,
     /// How many of the znodes that an action has changed are listed.
     changes_max: usize,
     /// Whether the action also runs on other clusters, so that a resume succeeds if there is no stop.
@@ -105,6 +108,7 @@ impl ClusterService {
             gates: None,
             newest: None,
             is_daemon: false,
+            operator: Trigger::Command,
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
             connection,
@@ -130,6 +134,7 @@ impl ClusterService {
             gates,
             newest: None,
             is_daemon: true,
+            operator: Trigger::DaemonRequest,
             changes_max: CHANGES_SHOWN_MAX,
             is_one_of_several: false,
         }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use treekeeper_core::admission::Trigger;
 use treekeeper_core::code::Code;
-use treekeeper_core::controller::Service;
+use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::{Revision, utc};
 use treekeeper_core::operation::{Mode, Timestamp};
@@ -190,11 +191,11 @@ impl ClusterService {
             aim = next;
         }
         let request = SyncRequest {
-            aim: Some(aim),
+            mode: Mode::Plan,
             ..SyncRequest::default()
         };
         if known.is_behind()
-            && let Ok(receipt) = Box::pin(self.sync(request, Mode::Plan, run)).await
+            && let Ok(receipt) = Box::pin(deploy::sync(self, &request, &Trigger::Status(aim), run)).await
             && !run.cancel.is_cancelled()
         {
             // The ACL rules would lock a reader out, which does not block the cluster's syncers.

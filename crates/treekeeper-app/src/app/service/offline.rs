@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use treekeeper_core::model::Intent;
-use treekeeper_core::operation::{Event, Timestamp};
+use treekeeper_core::operation::{Event, Mode, Timestamp};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_core::snapshot::Snapshot;
@@ -13,7 +13,7 @@ use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::app::actor::actor;
 use crate::app::deploy::plan_file::{self, PlanSettings};
-use crate::app::deploy::request::sync_request;
+use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::sync;
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::places::SourceLines;
@@ -38,7 +38,10 @@ impl ClusterService {
             settings.repository()?,
             settings.syncer(SessionOptions::default(), None, actor())?,
         );
-        let request = sync_request(Intent::Deploy, preview.revision.clone(), &preview.overrides)?;
+        let request = SyncRequest {
+            mode: Mode::Plan,
+            ..sync_request(Intent::Deploy, preview.revision.clone(), &preview.overrides)?
+        };
         let receipt = run_against(
             sync::plan_against(&syncer, &repository, snapshot, &request),
             snapshot,

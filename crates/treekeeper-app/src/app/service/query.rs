@@ -5,8 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::Overrides;
+use treekeeper_core::admission::Trigger;
+use treekeeper_core::controller::deploy;
 use treekeeper_core::model::{Intent, Revision, ZnodePath};
 use treekeeper_core::operation::{Failure, Mode, Outcome, Receipt};
+use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::Command;
 use treekeeper_core::report::history::{Commits, Deployment};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
@@ -95,6 +98,53 @@ pub struct SyncPreview {
     pub check: bool,
     /// Whether a daemon asks git for the newest commit first, as a command always does.
     pub fetch: bool,
+    /// The front end that answers the query sets this.
+    #[serde(skip)]
+    pub purpose: Purpose,
+}
+
+/// The action that the preview of a sync stands for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    /// The next sync of one cluster, or a pull request if the preview names a revision.
+    #[default]
+    Sync,
+    /// The syncs of several clusters, once the commit has reached their stages.
+    Fleet,
+    /// The syncs after `promote`.
+    Promotion(Revision),
+}
+
+impl SyncPreview {
+    /// Returns the preview of an approval or a promotion.
+    pub fn of_grant(action: CommitAction, commit: &Revision) -> SyncPreview {
+        SyncPreview {
+            revision: Some(commit.to_string()),
+            purpose: match action {
+                CommitAction::Promote => Purpose::Promotion(commit.clone()),
+                _ => Purpose::Fleet,
+            },
+            ..SyncPreview::default()
+        }
+    }
+
+    /// Returns this preview for one of several clusters. A revision is still a pull request's.
+    pub fn for_fleet(&self) -> SyncPreview {
+        let mut preview = self.clone();
+        if preview.revision.is_none() {
+            preview.purpose = Purpose::Fleet;
+        }
+        preview
+    }
+
+    fn trigger(&self, operator: &Trigger) -> Trigger {
+        match &self.purpose {
+            Purpose::Sync if self.revision.is_some() && !self.is_dry_run => Trigger::PullRequest,
+            Purpose::Sync => operator.clone(),
+            Purpose::Fleet => Trigger::FleetPlan,
+            Purpose::Promotion(commit) => Trigger::Promotion(commit.clone()),
+        }
+    }
 }
 
 impl Query {
@@ -334,11 +384,16 @@ impl ClusterService {
                 return Ok((receipt, PlanKind::Run(Command::Edit)));
             }
         };
+        let trigger = match preview {
+            Preview::Sync(sync) => sync.trigger(&self.operator),
+            _ => self.operator.clone(),
+        };
         let request = SyncRequest {
+            mode,
             is_fetched: self.is_daemon || self.newest.is_some(),
             ..request
         };
-        let plan = async |run: &mut Run<'_>| Box::pin(self.sync(request, mode, run)).await;
+        let plan = async |run: &mut Run<'_>| Box::pin(deploy::sync(self, &request, &trigger, run)).await;
         let mut receipt = self.adopting(overrides, run, plan).await?;
         receipt.warnings.splice(..0, warnings);
         Ok((receipt, kind))

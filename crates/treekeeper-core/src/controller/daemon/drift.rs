@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};
 use crate::controller::connection::{ClusterClient, Connection, WatchError, WatchedChanges, Watches};
+use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::exchange::Client;
@@ -63,10 +64,16 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(self.now()));
             return Ok((Ending::Succeeded, heals));
         }
+        let backlog = match healing {
+            HealMode::Requested(_) => Backlog::Run,
+            HealMode::Automatic(_) | HealMode::Off => Backlog::LeftToWatcher,
+        };
         let bounds = self.bounds(healing, &receipt, &drift);
         self.found(drift.clone()).await;
         if let Some(bounds) = bounds.filter(|_| drift.is_found()) {
-            heals = self.heal(&bounds, &deployed, &receipt, link, cancel).await?;
+            heals = self
+                .heal(&bounds, &deployed, &receipt, backlog, link, cancel)
+                .await?;
         }
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
             let left = Drift::measured(&self.measure(&deployed, None, link, cancel).await);
@@ -179,7 +186,14 @@ impl<P: Process> Daemon<P> {
         cancel: &CancelOf<P>,
     ) -> Receipt {
         let is_whole = within.is_none();
-        let receipt = self.drive(Task::Compare(deployed, within), link, cancel).await;
+        let receipt = self
+            .drive(
+                Task::Compare(deployed, within),
+                Backlog::LeftToWatcher,
+                link,
+                cancel,
+            )
+            .await;
         if is_whole {
             self.name_drifted(&receipt);
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process};
+use crate::admission::Trigger;
 use crate::controller::fleet_stop;
 use crate::controller::membership::Membership;
-use crate::controller::request::SyncRequest;
 use crate::controller::runtime::Runtime;
 use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
@@ -205,22 +205,24 @@ impl<P: Process> Daemon<P> {
             .age(&self.current()?)
     }
 
-    /// Returns the request for an automatic sync; `None` if the sync has to wait for the source or the stage.
-    pub(super) fn automatic_request(&mut self) -> Option<SyncRequest> {
+    /// Returns the trigger of a poll; `None` if the poll has to wait for the source or the stage.
+    pub(super) fn poll_trigger(&mut self) -> Option<Trigger> {
         let current = self.current();
-        let mut request = SyncRequest {
-            is_of_leader: self.reconciler.role() == Some(Role::Leader),
-            ..SyncRequest::default()
-        };
+        let mut target = None;
         if let Some(following) = &mut self.following {
-            request.aim = following
-                .knows(current.as_ref())
-                .then(|| following.automatic_target(self.runtime.time()))
-                .flatten();
-            following.is_deferred = request.aim.is_none();
-            request.aim.as_ref()?;
+            if following.knows(current.as_ref()) {
+                target = following.automatic_target(self.runtime.time());
+            }
+            following.is_deferred = target.is_none();
+            if following.is_deferred {
+                return None;
+            }
         }
-        Some(request)
+
+        Some(match self.reconciler.role() {
+            Some(Role::Leader) => Trigger::LeaderPoll(target),
+            Some(Role::Standby) | None => Trigger::StandbyPoll(target),
+        })
     }
 
     pub(super) fn is_staged(&self) -> bool {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
 use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection};
+use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
 use crate::controller::store::records;
@@ -29,6 +30,7 @@ impl<P: Process> Daemon<P> {
         bounds: &HealScope,
         deployed: &Compared,
         measured: &Receipt,
+        backlog: Backlog,
         link: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Vec<Receipt>, Problem> {
@@ -53,7 +55,9 @@ impl<P: Process> Daemon<P> {
         self.known.heal_failure = None;
         let (mut marks, mut receipts) = (verdict.healing, Vec::new());
         while !marks.is_empty() && receipts.len() < ATTEMPTS_MAX {
-            let receipt = self.revert(marks.clone(), deployed, link, cancel).await?;
+            let receipt = self
+                .revert(marks.clone(), deployed, backlog, link, cancel)
+                .await?;
             if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next();
@@ -73,6 +77,7 @@ impl<P: Process> Daemon<P> {
         &mut self,
         marks: BTreeSet<DriftFingerprint>,
         deployed: &Compared,
+        backlog: Backlog,
         link: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Receipt, Problem> {
@@ -80,7 +85,9 @@ impl<P: Process> Daemon<P> {
         let mut heals = self.heals(link.session()).await?.clone();
         heals.healed(marks.clone(), now);
         Replica::keep_heals(link.session(), &heals, now, self.runtime.time()).await?;
-        let receipt = self.drive(Task::Heal(deployed, marks), link, cancel).await;
+        let receipt = self
+            .drive(Task::Heal(deployed, marks), backlog, link, cancel)
+            .await;
         if receipt.transactions > 0 {
             // Even a transaction without a reply may have reverted the changes.
             self.replica.heals = Some(heals);

@@ -4,8 +4,9 @@ use std::future::pending;
 use std::time::Duration;
 
 use super::process::{CancelOf, ConnectionOf, Process, Progress};
+use crate::admission::SyncRequest;
 use crate::controller::deploy;
-use crate::controller::operate::operate;
+use crate::controller::operate::{Backlog, operate};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
@@ -31,7 +32,7 @@ impl<P: Process> Daemon<P> {
         link: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Ending, Problem> {
-        let Some(request) = self.automatic_request() else {
+        let Some(trigger) = self.poll_trigger() else {
             return Ok(if self.known.git_failure.is_some() {
                 Ending::Failed
             } else {
@@ -40,14 +41,19 @@ impl<P: Process> Daemon<P> {
         };
         // The other clusters may have been read only just now.
         self.apply_fleet_stop(link, cancel).await?;
-        let (service, aim, began) = (self.service.clone(), request.aim.clone(), self.now());
+        let (service, aim, began) = (self.service.clone(), trigger.chosen().cloned(), self.now());
         let mode = if aim.as_ref().is_some_and(|aim| aim.wait.is_some()) {
             Mode::Plan
         } else {
             mode
         };
-        let sync =
-            async |run: &mut Run<'_, P::Service>| Box::pin(deploy::sync(&service, request, mode, run)).await;
+        let request = SyncRequest {
+            mode,
+            ..SyncRequest::default()
+        };
+        let sync = async |run: &mut Run<'_, P::Service>| {
+            Box::pin(deploy::sync(&service, &request, &trigger, run)).await
+        };
         let receipt = self.supervise(aim.is_none(), link, cancel, sync).await?;
         self.was_aborted &= !receipt.outcome.is_success();
         self.note_sync(&receipt, began, (false, aim.is_none()), cancel)
@@ -158,11 +164,12 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn drive(
         &mut self,
         task: Task<'_>,
+        backlog: Backlog,
         link: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Receipt {
         let service = self.service.clone();
-        let operate = async |run: &mut Run<'_, P::Service>| operate(&service, task, run).await;
+        let operate = async |run: &mut Run<'_, P::Service>| operate(&service, task, backlog, run).await;
         let receipt = self.supervise(false, link, cancel, operate).await;
         self.was_aborted &= !receipt.outcome.is_success();
         receipt

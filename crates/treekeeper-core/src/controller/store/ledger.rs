@@ -57,7 +57,7 @@ async fn current(
 ///
 /// The ledger must have been read before the cluster. Against an older read of the cluster, its newest commit would
 /// seem rolled back.
-pub(super) async fn followed(
+pub(in crate::controller) async fn followed(
     session: &impl ClusterClient,
     stored: Option<&Ledger>,
     cluster: &ClusterReading,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use futures_util::future::join;
 
 use super::{follow_ups, ledger, records};
+use crate::admission::ServiceRules;
 use crate::code::Code;
 use crate::controller::connection::ClusterClient;
-use crate::controller::service::ServiceRules;
 use crate::model::remedy::Inspect;
 use crate::model::{Observed, ZnodePath};
 use crate::observation::{ClusterObservation, Records};

@@ -3,17 +3,17 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::admission::{SyncRequest, Trigger};
+use crate::controller::admit::admit;
 use crate::controller::connection::{ClusterClient, Connection};
-use crate::controller::operate::follow_up;
-use crate::controller::request::SyncRequest;
+use crate::controller::operate::{Backlog, operate};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
-use crate::controller::store::{audit, records};
-use crate::gate::Admission;
+use crate::controller::store::audit;
 use crate::intervention::Ending;
 use crate::model::history::HistoryRecord;
 use crate::model::{Intent, Revision};
-use crate::operation::{Mode, Outcome, Receipt};
+use crate::operation::{Outcome, Receipt};
 use crate::promotion::{OnFailure, Verdict};
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
@@ -54,7 +54,7 @@ impl<S: Service> Watch<'_, S> {
             Err(why) => return self.stop(link, failed, why).await,
         };
         self.record(session, |ledger, _| ledger.begin_response()).await?;
-        let receipt = self.roll_back(session, failed, target).await?;
+        let receipt = self.roll_back(session, failed, target).await;
         let ended = Conclusion::of_receipt(&receipt, Command::Sync, "Rolled back");
         self.audit(
             session,
@@ -82,57 +82,56 @@ impl<S: Service> Watch<'_, S> {
         }
     }
 
-    async fn roll_back(
-        &self,
-        session: &Session<S>,
-        failed: &Verdict,
-        target: &Revision,
-    ) -> Result<Receipt, Problem> {
-        let mut request = SyncRequest {
+    async fn roll_back(&self, session: &Session<S>, failed: &Verdict, target: &Revision) -> Receipt {
+        let request = SyncRequest {
             intent: Intent::Rollback,
             revision: Some(target.to_string()),
             is_fetched: true,
             lock_wait_min: LOCK_WAIT,
-            held: records::read(session).await?.held_drift(session.time()),
-            admission: Admission {
-                undoes: Some(failed.commit.clone()),
-                undone_syncs: syncs_since(session, target).await,
-                ..Admission::default()
-            },
             ..SyncRequest::default()
         };
-        loop {
-            let receipt = Box::pin(self.sync(&request)).await;
-            // A failure to remove new roots must never prevent the rest of the rollback.
-            let has_removed = !std::mem::take(&mut request.admission.undone_syncs).is_empty();
-            if !has_removed || !matches!(receipt.outcome, Outcome::Refused(_)) {
-                return Ok(receipt);
-            }
+        let attempt = async |undone_syncs| {
+            let trigger = Trigger::AutomaticRollback {
+                failed: failed.commit.clone(),
+                undone_syncs,
+            };
+            Box::pin(self.sync(&request, &trigger))
+                .await
+                .unwrap_or_else(|problem| Receipt {
+                    outcome: Outcome::Failed(problem.into()),
+                    ..Receipt::default()
+                })
+        };
+
+        let undone_syncs = syncs_since(session, target).await;
+        let removes_roots = !undone_syncs.is_empty();
+        let receipt = attempt(undone_syncs).await;
+
+        // A failure to remove new roots must never prevent the rest of the rollback.
+        if removes_roots && matches!(receipt.outcome, Outcome::Refused(_)) {
+            return attempt(Vec::new()).await;
         }
+        receipt
     }
 
     /// Runs a rollback on a session of its own.
-    async fn sync(&self, request: &SyncRequest) -> Receipt {
-        let mut link = match self.unless(self.service.connect()).await {
-            Ok(link) => link,
-            Err(problem) => {
-                return Receipt {
-                    outcome: Outcome::Failed(problem.into()),
-                    ..Receipt::default()
-                };
-            }
-        };
+    async fn sync(&self, request: &SyncRequest, trigger: &Trigger) -> Result<Receipt, Problem> {
+        let mut link = self.unless(self.service.connect()).await?;
         let mut run = Run {
             link: &mut link,
             updates: &S::unread_updates(),
             cancel: self.cancel,
         };
-        let mut receipt = self
-            .service
-            .drive(Task::Sync(request, Mode::Apply), &mut run)
-            .await;
-        self.service.remember(&mut receipt);
-        follow_up(self.service, &mut receipt, &run).await;
+        let receipt = match admit(self.service, request, trigger, &mut run).await {
+            Ok(admitted) => Ok(operate(
+                self.service,
+                Task::Sync(request, &admitted.clearance),
+                Backlog::Run,
+                &mut run,
+            )
+            .await),
+            Err(problem) => Err(problem),
+        };
         link.close().await;
         receipt
     }

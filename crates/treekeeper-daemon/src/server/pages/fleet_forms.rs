@@ -169,18 +169,15 @@ impl FormPage {
             let Some(stage) = stage else {
                 return FleetPlan::default();
             };
-            if !self.form.admits() {
+            let Some(action) = self.form.on_commit() else {
                 return site
                     .fleet
                     .changes((facts, stage), commit, |it| {
                         it.current().or(Some(commit)).cloned()
                     })
                     .await;
-            }
-            let preview = SyncPreview {
-                revision: Some(commit.to_string()),
-                ..SyncPreview::default()
             };
+            let preview = SyncPreview::of_grant(action, commit);
             site.fleet.plan(|it| it.stage == self.stage, &preview).await
         };
         let ids = admitted.iter().chain([commit]).map(Revision::to_string).collect();

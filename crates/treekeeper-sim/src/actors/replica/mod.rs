@@ -11,9 +11,10 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::daemon::{Controls, Daemon, Settings};
 use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::controller::{Membership, Promoter, Runtime, ServiceRules, Source};
+use treekeeper_core::controller::{Membership, Promoter, Runtime, Source};
 use treekeeper_core::exchange::agent::first;
 use treekeeper_core::model::{OnDrift, Revision};
 use treekeeper_core::notification::Outbox;

@@ -8,9 +8,8 @@ use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use treekeeper_core::action::{Action, ActionRequest};
-use treekeeper_core::controller::{
-    self, Membership, Round, Run, Runtime, ServiceRules, SyncRequest, Task, Written, deploy,
-};
+use treekeeper_core::admission::{ServiceRules, SyncRequest, Trigger};
+use treekeeper_core::controller::{self, Membership, Round, Run, Runtime, Task, Written, deploy};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::{Owed, StepResult};
@@ -130,18 +129,18 @@ impl Service {
                 again: again(deployed, None, Some(reverts)),
                 ..Ask::default()
             },
-            Task::Sync(request, mode) => Ask {
-                mode: Some(mode),
-                rollback: request
+            Task::Sync(request, clearance) => Ask {
+                mode: Some(request.mode),
+                rollback: clearance
                     .revision
                     .clone()
                     .filter(|_| request.intent == Intent::Rollback),
-                named: request.revision.clone().or(self.failed.take()),
-                follows: request.revision.is_none(),
-                grants: request.grants,
+                named: clearance.revision.clone().or(self.failed.take()),
+                follows: clearance.revision.is_none(),
+                grants: clearance.grants,
                 on_drift: self.fleet.clusters[self.cluster].on_drift,
-                admission: request.admission.clone(),
-                held: request.held.paths.clone(),
+                admission: clearance.gates.clone(),
+                held: clearance.held.paths.clone(),
                 lock_wait: Clock::in_world(request.lock_wait_min),
                 ..Ask::default()
             },
@@ -219,7 +218,7 @@ impl controller::Service for Service {
                 .with_checker(|checker| checker.heal_requested());
         }
         let mut service = self.clone();
-        (service.action, service.rules.is_automatic) = (id.map(str::to_owned), false);
+        service.action = id.map(str::to_owned);
         service
     }
 
@@ -287,7 +286,13 @@ impl controller::Service for Service {
             revision: body.revision.clone(),
             ..SyncRequest::default()
         };
-        let receipt = deploy::sync(&self.acting(request, Some(id)), asked, Mode::Apply, run).await?;
+        let receipt = deploy::sync(
+            &self.acting(request, Some(id)),
+            &asked,
+            &Trigger::DaemonRequest,
+            run,
+        )
+        .await?;
         Ok((
             Conclusion::of_receipt(&receipt, report::Command::Sync, "Synced"),
             Some(receipt),

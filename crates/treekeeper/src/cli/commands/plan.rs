@@ -92,9 +92,9 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     let preview = SyncPreview {
         revision: options.revision.clone(),
         overrides,
-        is_dry_run: false,
         check: options.check,
         fetch: true,
+        ..SyncPreview::default()
     };
     if options.fleet {
         return plan_fleet(global, options, &preview, view);
@@ -186,7 +186,7 @@ fn plan_fleet(
         }
         None => {
             let settings = global.fleet()?;
-            block_on(async |cancel| fleet::plan(&settings, None, preview, &cancel).await)?
+            block_on(async |cancel| fleet::plan(&settings, None, preview, None, &cancel).await)?
         }
     };
     plan.options = None;

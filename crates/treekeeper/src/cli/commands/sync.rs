@@ -95,6 +95,7 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
             is_dry_run: true,
             check: options.check,
             fetch: true,
+            ..SyncPreview::default()
         };
         let view = output::view(global, options.format)?;
         return show_with(

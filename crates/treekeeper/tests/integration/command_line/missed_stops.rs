@@ -107,6 +107,27 @@ impl Missed {
 }
 
 #[test]
+fn previews_show_a_stored_stop_and_the_hold_for_unreadable_pauses() {
+    let Missed {
+        fleet, deployed, due, ..
+    } = Missed::new(STAGES, "prod-2", "dev-1");
+    let promote = format!("promote prod {due} --reason urgent --dry-run");
+    let assert_shown = |text: &str| {
+        for command in ["plan --cluster prod-2", "plan --fleet", &promote] {
+            let output = fleet.run(command);
+            let said = output.stdout + &output.stderr;
+            assert!(said.contains(text), "{command}: {said}");
+        }
+    };
+
+    assert_shown("fire");
+    hide(&fleet.clusters["dev-1"].1, PAUSES);
+    assert_shown("dev-1 may store a stop for this cluster");
+
+    assert_eq!(fleet.version("prod-2"), deployed);
+}
+
+#[test]
 fn a_denied_stop_in_an_earlier_stage_holds() {
     Missed::new(STAGES, "prod-2", "dev-1").check_held(false);
 }

@@ -13,6 +13,7 @@ use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::operate::status;
 use treekeeper::app::repository::Repository;
 use treekeeper::engine::{CacheClient, Connection, Job, drive, updates};
+use treekeeper_core::admission::Clearance;
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::Plan;
 use treekeeper_testkit::proxy::Proxy;
@@ -68,7 +69,7 @@ impl Daemon {
             &self.syncer,
             &self.repository,
             &SyncRequest::default(),
-            Mode::Apply,
+            &Clearance::ungated(&SyncRequest::default()),
         );
         run(job, &mut self.link)
     }

@@ -1,0 +1,277 @@
+//! Admission: the one decision on which commit a sync targets, which gates it meets, and which writes precede it.
+//!
+//! [`decide`] reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
+//! that need the commit's files or the lock are in `gate`, and the operation checks the gates of this module with them.
+
+mod request;
+mod rules;
+mod target;
+#[cfg(test)]
+mod tests;
+mod verdicts;
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use crate::gate::{Admission, Withheld};
+use crate::model::fleet_stop::FleetStop;
+use crate::model::remedy::LiftBlocker;
+use crate::model::{Intent, Revision, SyncGrants};
+use crate::observation::Records;
+use crate::operation::{HeldDrift, Mode};
+use crate::promotion::{Facts, Member, SyncTarget, Wait};
+use crate::report::problem::Problem;
+
+pub use request::{SyncRequest, Trigger};
+pub use rules::ServiceRules;
+pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving};
+
+/// Everything that was read for a decision.
+#[derive(Clone, Debug)]
+pub struct Evidence {
+    pub rules: ServiceRules,
+    pub now: Timestamp,
+    /// The fleet, as far as [`fleet_read`] asks for it.
+    pub facts: Option<Arc<Facts>>,
+    /// The commit that the request names, or else the newest one, if [`needs_resolving`] asks for it.
+    pub resolved: Option<Revision>,
+    /// The cluster's own records. The ledger of a watched cluster includes its current commit.
+    pub records: Records,
+    pub written: WriteResults,
+}
+
+/// The results of the writes that an earlier decision on the same request has asked for.
+#[derive(Clone, Debug, Default)]
+pub struct WriteResults {
+    pub stop: Option<StopResult>,
+    /// The result of the claim on a turn.
+    pub turn: Option<Result<(), Wait>>,
+    /// The cluster's commit when the ledger was stored.
+    pub replaced: Option<Revision>,
+}
+
+/// The result of applying a stored stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StopResult {
+    Applied,
+    /// Another process had applied or lifted it.
+    Obsolete,
+}
+
+/// The decision on one request.
+#[derive(Clone, Debug)]
+pub struct Decision {
+    /// The writes that must precede the operation, in order. The result of one can change the decision.
+    pub writes: Vec<Write>,
+    /// The terms of the operation, or why it must not start.
+    pub clearance: Result<Clearance, Problem>,
+}
+
+/// A write that precedes an operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Write {
+    /// Applies a stop that the other clusters store for this one.
+    ApplyStop(FleetStop),
+    /// Claims a turn of `max_parallel` for a commit.
+    ClaimTurn(Revision),
+    /// Removes the record that the cluster belongs to a stage.
+    LeaveStage,
+    /// Stores the ledger, so that it records the commit that is about to be replaced.
+    StoreLedger {
+        /// The commit that the stage has admitted.
+        admitted: Option<Revision>,
+        /// Whether a host's failure must be recorded first, because the sync may lift the stop that reports it.
+        may_lift_stop: bool,
+    },
+}
+
+/// The terms on which an operation runs: its target, its blockers and its overrides.
+#[derive(Clone, Debug)]
+pub struct Clearance {
+    /// The commit, tag or branch; `None` for the tip of the branch.
+    pub revision: Option<String>,
+    /// Whether `revision` is read from the mirror if it is there.
+    pub is_fetched: bool,
+    /// The blockers, which the operation checks again under the lock.
+    pub gates: Admission,
+    pub held: HeldDrift,
+    pub grants: SyncGrants,
+}
+
+/// Decides on a sync, a rollback or a plan.
+pub fn decide(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence) -> Decision {
+    // A stored stop comes first, and arrives even if the sync then fails.
+    let mut writes = Vec::new();
+    if request.mode == Mode::Apply
+        && let Some(stop) = evidence.stop_due()
+    {
+        writes.push(Write::ApplyStop(stop.clone()));
+    }
+
+    let clearance = clear(request, trigger, evidence).map(|(clearance, more)| {
+        writes.extend(more);
+        clearance
+    });
+    Decision { writes, clearance }
+}
+
+/// Returns the terms of the operation, and the writes that they need.
+fn clear(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    evidence: &Evidence,
+) -> Result<(Clearance, Vec<Write>), Problem> {
+    let Evidence {
+        rules,
+        records,
+        written,
+        ..
+    } = evidence;
+    let mut clearance = Clearance::ungated(request);
+    let mut writes = Vec::new();
+
+    // An operator's repair reverts all drift, as a requested heal does.
+    if request.intent != Intent::Repair {
+        clearance.held = records.held_drift(evidence.now);
+    }
+
+    // No record and no other cluster may keep a failed commit deployed.
+    if let Trigger::AutomaticRollback { failed, undone_syncs } = trigger {
+        clearance.gates.undoes = Some(failed.clone());
+        clearance.gates.undone_syncs.clone_from(undone_syncs);
+        return Ok((clearance, writes));
+    }
+
+    // The stage chooses the commit, and limits how many clusters take it at once.
+    let mut target = target::choose(request, trigger, evidence)?;
+    if request.mode == Mode::Apply
+        && let Some(SyncTarget {
+            commit,
+            wait: wait @ None,
+        }) = &mut target
+        && evidence
+            .fleet()
+            .is_some_and(|(facts, member)| facts.needs_claim(member, commit))
+    {
+        writes.push(Write::ClaimTurn(commit.clone()));
+        *wait = written.turn.clone().and_then(Result::err);
+    }
+    if let Some(target) = &target {
+        clearance.revision = Some(target.commit.to_string());
+        clearance.is_fetched = true;
+        clearance.gates.withheld.extend(withheld(target, rules));
+    } else if let Some(reviewed) = &request.reviewed {
+        clearance.revision = Some(reviewed.to_string());
+    }
+
+    // A forced sync must not override a stop that the operator has not seen yet.
+    if written.stop == Some(StopResult::Applied) {
+        clearance.grants.force = false;
+    }
+    // A status reports a stored stop by itself, and a preview does not apply it.
+    if request.mode != Mode::Apply && trigger.chosen().is_none() {
+        clearance.gates.stored_stop = evidence.stop_due().map(FleetStop::reported);
+    }
+    clearance.gates.closed = unreadable_pauses(request, trigger, evidence)?;
+
+    // The cluster's own ledger has its stage and its failed commits.
+    writes.extend(verdicts::check_recorded_stage(
+        request,
+        trigger,
+        evidence,
+        &mut clearance.gates,
+    )?);
+    if rules.watch.is_some() {
+        verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
+        if request.mode == Mode::Apply {
+            writes.push(Write::StoreLedger {
+                admitted: match target {
+                    Some(SyncTarget { commit, wait }) => wait.is_none().then_some(commit),
+                    None => request.revision.as_deref().and_then(Revision::parse),
+                },
+                may_lift_stop: clearance.grants.force || request.intent == Intent::Rollback,
+            });
+        }
+    }
+    Ok((clearance, writes))
+}
+
+/// Returns the hold on all new commits while pauses are unreadable: those of another cluster may contain a stop, and
+/// the cluster's own may forbid automatic syncs.
+fn unreadable_pauses(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    evidence: &Evidence,
+) -> Result<Option<(String, LiftBlocker)>, Problem> {
+    match (trigger, evidence.records.pauses.fault(), &evidence.rules.section) {
+        // A changed ACL sends no event, so the daemon may have missed a pause since it last read the cluster.
+        (Trigger::LeaderPoll(_), Some(fault), _) if request.mode == Mode::Apply => return Err(fault.into()),
+        (Trigger::Promotion(_), Some(fault), Some(cluster)) => {
+            let why = format!("automatic syncs are held while the pauses are unreadable ({fault})");
+            return Ok(Some((why, LiftBlocker::UnreadStops(cluster.clone()))));
+        }
+        _ => {}
+    }
+
+    let wait = evidence
+        .fleet()
+        .and_then(|(facts, member)| facts.unread_stops(member));
+    Ok(wait.map(|wait| (wait.to_string(), remedy(&wait, None))))
+}
+
+/// Returns the blocker of a target that has to wait.
+fn withheld(SyncTarget { commit, wait }: &SyncTarget, rules: &ServiceRules) -> Option<Withheld> {
+    let wait = wait.as_ref()?;
+    let promotion = rules
+        .stage
+        .as_ref()
+        .map(|stage| (stage.name.clone(), commit.clone()));
+    Some(Withheld {
+        commit: commit.clone(),
+        why: wait.to_string(),
+        lift: remedy(wait, promotion),
+    })
+}
+
+/// Returns the step that ends a wait. `promotion` is the stage and the commit that `promote` would take.
+fn remedy(wait: &Wait, promotion: Option<(String, Revision)>) -> LiftBlocker {
+    match wait {
+        Wait::UnreadStops { cluster, .. } => LiftBlocker::UnreadStops(cluster.clone()),
+        _ => LiftBlocker::Promotion(promotion),
+    }
+}
+
+impl Clearance {
+    /// Returns the terms of a request that needs no admission, such as a comparison or a plan against a snapshot.
+    pub fn ungated(request: &SyncRequest) -> Clearance {
+        Clearance {
+            revision: request.revision.clone(),
+            is_fetched: request.is_fetched,
+            gates: Admission::default(),
+            held: HeldDrift::default(),
+            grants: request.grants,
+        }
+    }
+}
+
+impl Evidence {
+    /// Returns the fleet, and this cluster in it.
+    fn fleet(&self) -> Option<(&Facts, &Member)> {
+        let facts = self.facts.as_deref()?;
+        Some((facts, facts.member(self.rules.section.as_ref()?)?))
+    }
+
+    /// Returns the stop that the other clusters store for this one, unless its own, newer records show it as applied.
+    fn stop_due(&self) -> Option<&FleetStop> {
+        let (facts, member) = self.fleet()?;
+        let mut own = self
+            .records
+            .pauses
+            .partial()
+            .into_iter()
+            .flat_map(|pauses| &pauses.stops);
+        let own = own.find(|stop| stop.names(&member.name));
+        facts.stop_due(member).filter(|stop| stop.is_after(own))
+    }
+}

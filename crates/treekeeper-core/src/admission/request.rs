@@ -1,0 +1,90 @@
+//! The request for one sync, and its trigger.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::model::{Intent, OnDrift, Revision, SyncGrants, ZnodePath};
+use crate::operation::Mode;
+use crate::plan::saved::SavedPlan;
+use crate::promotion::SyncTarget;
+
+/// The parameters and permissions of one sync.
+#[derive(Clone, Debug, Default)]
+pub struct SyncRequest {
+    pub mode: Mode,
+    pub intent: Intent,
+    pub grants: SyncGrants,
+    /// Top-level znodes, besides the configured ones, whose first sync may delete znodes that no file defines.
+    pub take_over: Vec<ZnodePath>,
+    /// Names of configsets that may be deleted although Solr uses them.
+    pub removable_configsets: Vec<String>,
+    /// A commit, tag or branch instead of the branch's tip.
+    pub revision: Option<String>,
+    /// Runs the server check on a plan that is not applied.
+    pub check: bool,
+    /// The drift policy, overriding the configured one.
+    pub on_drift: Option<OnDrift>,
+    /// Znodes that the commit overwrites under every drift policy.
+    pub overwrite: Vec<ZnodePath>,
+    /// Overwrites without a backup.
+    pub no_backup: bool,
+    /// Whether `revision` is a commit id that is read from the mirror if it is there.
+    pub is_fetched: bool,
+    /// Deploys although the cluster belongs to a stage that the configuration lacks.
+    pub outside_stages: bool,
+    /// The minimum time to wait for the lock, regardless of the configuration.
+    pub lock_wait_min: Duration,
+    /// The commit whose plan was reviewed. Any other commit is refused.
+    pub reviewed: Option<Revision>,
+    /// The saved plan to apply instead of a new one.
+    pub saved: Option<Arc<SavedPlan>>,
+}
+
+/// The caller of a sync. docs/reference/gates.md lists the gates that apply to each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// An operator's sync or rollback, or its preview, without a daemon.
+    Command,
+    /// The same through a daemon.
+    DaemonRequest,
+    /// The leader's poll, with the commit that its fleet has chosen. A daemon without a fleet fetches the newest commit.
+    LeaderPoll(Option<SyncTarget>),
+    /// A standby's poll, which only plans.
+    StandbyPoll(Option<SyncTarget>),
+    /// The plan by which `status` finds the blockers of the next commit.
+    Status(SyncTarget),
+    /// The plan of a named commit that need not be on the branch yet.
+    PullRequest,
+    /// The plan of one commit for several clusters, as it would be once the commit has reached their stages.
+    FleetPlan,
+    /// The preview of `promote` for this commit.
+    Promotion(Revision),
+    /// The health watch's response to a failed commit.
+    AutomaticRollback {
+        failed: Revision,
+        /// See [`crate::gate::Admission::undone_syncs`].
+        undone_syncs: Vec<RangeInclusive<i64>>,
+    },
+}
+
+impl Trigger {
+    /// Returns the commit that the caller has already chosen by the rules of its fleet.
+    pub fn chosen(&self) -> Option<&SyncTarget> {
+        match self {
+            Trigger::LeaderPoll(target) | Trigger::StandbyPoll(target) => target.as_ref(),
+            Trigger::Status(target) => Some(target),
+            _ => None,
+        }
+    }
+
+    /// Returns whether this is a poll of the leader or of a standby.
+    pub fn is_poll(&self) -> bool {
+        matches!(self, Trigger::LeaderPoll(_) | Trigger::StandbyPoll(_))
+    }
+
+    /// Returns whether the sync runs on a daemon's session, with its configuration.
+    pub fn is_served(&self) -> bool {
+        self.is_poll() || *self == Trigger::DaemonRequest
+    }
+}

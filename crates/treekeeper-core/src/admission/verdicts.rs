@@ -1,0 +1,130 @@
+//! The gates that come from the cluster's own ledger: its recorded stage, and the commits that have failed in it.
+
+use super::request::{SyncRequest, Trigger};
+use super::{Clearance, Evidence, Write};
+use crate::gate::{Admission, Withheld};
+use crate::model::remedy::LiftBlocker;
+use crate::model::{Intent, printable};
+use crate::operation::Mode;
+use crate::promotion::{Ledger, VerdictState};
+use crate::report::problem::Problem;
+
+/// Prevents a configuration without stages from deploying to a cluster whose ledger records a stage, or may record one.
+pub(super) fn check_recorded_stage(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    Evidence { rules, records, .. }: &Evidence,
+    gates: &mut Admission,
+) -> Result<Option<Write>, Problem> {
+    // The plan of a working tree has the stage's configuration, but not its gates.
+    let knows_stage = rules.stage.is_some() || (rules.is_in_stage && request.mode != Mode::Apply);
+    if knows_stage || *trigger == Trigger::PullRequest {
+        return Ok(None);
+    }
+
+    let ledger = match records.ledger.known() {
+        Ok(Some(ledger)) => ledger,
+        Ok(None) => return Ok(None),
+        Err(_) if request.intent == Intent::Rollback || request.outside_stages => return Ok(None),
+        Err(fault) if fault.is_denied() => {
+            let why = format!("the cluster may belong to a stage: {fault}");
+            gates.closed = Some((why, LiftBlocker::OutsideStages));
+            return Ok(None);
+        }
+        Err(fault) => return Err(fault.into()),
+    };
+    let Some(stage) = &ledger.stage else {
+        return Ok(None);
+    };
+
+    // The configuration of the daemon that serves the cluster decides whether it has a stage.
+    let is_own_daemon = trigger.is_served() && rules.section.as_ref() == Some(&stage.cluster);
+    if is_own_daemon || (request.outside_stages && request.grants.adopt) {
+        let writes = request.mode == Mode::Apply || matches!(trigger, Trigger::LeaderPoll(_));
+        return Ok(writes.then_some(Write::LeaveStage));
+    }
+
+    if request.intent == Intent::Rollback {
+        restrict_rollback_targets(ledger, gates);
+    } else if !request.outside_stages {
+        let stage = printable(&stage.name);
+        let why = format!("the cluster belongs to stage {stage}, which this configuration does not give it");
+        gates.closed = Some((why, LiftBlocker::OutsideStages));
+    }
+    Ok(None)
+}
+
+/// Adds the gates of a watched cluster's verdicts.
+pub(super) fn add_gates(
+    request: &SyncRequest,
+    trigger: &Trigger,
+    evidence: &Evidence,
+    Clearance { gates, grants, .. }: &mut Clearance,
+) -> Result<(), Problem> {
+    let ledger = match evidence.records.ledger.known() {
+        Ok(ledger) => ledger.clone().unwrap_or_default(),
+        // A rollback must never be prevented. Without verdicts, it can only go to an older commit.
+        Err(_) if request.intent == Intent::Rollback => Default::default(),
+        Err(fault) => return Err(fault.into()),
+    };
+
+    match (trigger, &evidence.rules.stage) {
+        // A promotion lifts the rejection of its commit.
+        (Trigger::Promotion(_), _) => {}
+        (Trigger::FleetPlan, Some(_)) => {
+            withhold_failed(&ledger, gates);
+            withhold_rejected(&ledger, gates);
+        }
+        (_, Some(_)) if request.intent == Intent::Rollback => restrict_rollback_targets(&ledger, gates),
+        (_, Some(_)) => withhold_rejected(&ledger, gates),
+        (_, None) if grants.force || request.revision.is_some() => return Ok(()),
+        (_, None) => withhold_failed(&ledger, gates),
+    }
+
+    // The cluster's commit can fail and be rolled back before this sync has the lock.
+    if let Some(commit) = &evidence.written.replaced {
+        gates.withheld.push(Withheld {
+            commit: commit.clone(),
+            why: "it was replaced during this sync".to_owned(),
+            lift: LiftBlocker::FailedCommit,
+        });
+    }
+    Ok(())
+}
+
+/// Withholds the commits that a cluster of a stage has rejected since the stage's facts were read.
+fn withhold_rejected(ledger: &Ledger, gates: &mut Admission) {
+    let rejected = ledger.verdicts.iter().filter(|verdict| verdict.is_rejected());
+    gates.withheld.extend(rejected.map(|verdict| Withheld {
+        commit: verdict.commit.clone(),
+        why: "it failed or was rolled back here".to_owned(),
+        lift: LiftBlocker::Promotion(None),
+    }));
+}
+
+/// Withholds the commits that have failed in the cluster, and all commits with the same trees.
+fn withhold_failed(ledger: &Ledger, gates: &mut Admission) {
+    let failed = ledger
+        .verdicts
+        .iter()
+        .filter(|verdict| verdict.state == VerdictState::Failed);
+    gates.withheld.extend(failed.map(|verdict| Withheld {
+        commit: verdict.commit.clone(),
+        why: format!(
+            "it failed here before: {}",
+            printable(verdict.reason.as_deref().unwrap_or_default())
+        ),
+        lift: LiftBlocker::FailedCommit,
+    }));
+
+    let trees = ledger
+        .failed_trees()
+        .filter_map(|(commit, tree)| Some((commit.clone(), tree?.to_owned())));
+    gates.failed_trees = trees.collect();
+}
+
+/// Restricts the rollback of a cluster in a stage to commits that the cluster has deployed and not rejected.
+fn restrict_rollback_targets(ledger: &Ledger, gates: &mut Admission) {
+    let known = ledger.verdicts.iter().filter(|verdict| !verdict.is_rejected());
+    gates.rollback_targets = Some(known.map(|verdict| verdict.commit.clone()).collect());
+}

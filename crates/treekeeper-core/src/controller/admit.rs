@@ -1,0 +1,187 @@
+//! The reads before the admission's decision, and the writes that it asks for.
+
+use std::mem::discriminant;
+use std::sync::Arc;
+
+use super::connection::{ClusterClient, Connection};
+use super::runtime::Runtime;
+use super::service::{Run, Service};
+use super::store::{ledger, records};
+use super::{fleet_stop, turn};
+use crate::admission::{
+    self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
+};
+use crate::model::{Intent, Observed, Revision};
+use crate::operation::{Depth, Failure, Mode};
+use crate::promotion::Facts;
+use crate::report::problem::Problem;
+
+/// The result of an admission.
+pub(super) struct Admitted {
+    pub clearance: Clearance,
+    /// The facts of the fleet with the claims on turns, if they were read.
+    pub facts: Option<Arc<Facts>>,
+}
+
+/// One admission, with the state that outlasts a lost session.
+struct Admitting<'a, S> {
+    service: &'a S,
+    request: &'a SyncRequest,
+    trigger: &'a Trigger,
+    facts: Option<Arc<Facts>>,
+    resolved: Option<Revision>,
+    written: WriteResults,
+}
+
+/// Reads the evidence for a request, decides on it, and performs the writes that must come first.
+///
+/// # Errors
+/// Fails if a read or a write fails, or if the decision forbids the operation to start.
+pub(super) async fn admit<S: Service>(
+    service: &S,
+    request: &SyncRequest,
+    trigger: &Trigger,
+    run: &mut Run<'_, S>,
+) -> Result<Admitted, Problem> {
+    service.check_settings()?;
+    let rules = service.rules();
+    let cancel = run.cancel;
+
+    // Git and the other clusters can be slow, so they are asked before the cluster's own records are read.
+    let facts = match admission::fleet_read(request, trigger, &rules) {
+        FleetRead::Nothing => None,
+        FleetRead::Stops => Some(Facts {
+            members: service.members(cancel).await,
+            ..Facts::default()
+        }),
+        FleetRead::Facts(tip) => Some(service.facts(tip.as_ref(), cancel).await?),
+    };
+    let resolved = if admission::needs_resolving(request, trigger, &rules) {
+        Some(service.resolve(request.revision.as_deref(), cancel).await?)
+    } else {
+        None
+    };
+
+    let mut admitting = Admitting {
+        service,
+        request,
+        trigger,
+        facts: facts.map(Arc::new),
+        resolved,
+        written: WriteResults::default(),
+    };
+    let settled = async {
+        let clearance = admitting.settle(run).await;
+        // A daemon must be elected again after it has lost its session.
+        if clearance.is_ok() || run.link.is_usable() || trigger.is_served() {
+            return clearance;
+        }
+
+        // An operation survives the loss of its session, and so does its admission.
+        *run.link = service.connect().await?;
+        admitting.settle(run).await
+    };
+    let settled = service.runtime().until_cancelled(cancel, settled).await;
+    Ok(Admitted {
+        clearance: settled.ok_or_else(Failure::interrupted_before_writing)??,
+        facts: admitting.facts,
+    })
+}
+
+impl<S: Service> Admitting<'_, S> {
+    /// Decides again after each write, until none is left. Each kind of write is performed once.
+    async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
+        let mut evidence = self.read(run.link.session()).await?;
+        let mut performed = Vec::new();
+        loop {
+            let decision = admission::decide(self.request, self.trigger, &evidence);
+            let mut writes = decision.writes.into_iter();
+            let Some(write) = writes.find(|write| !performed.contains(&discriminant(write))) else {
+                return decision.clearance;
+            };
+
+            performed.push(discriminant(&write));
+            Box::pin(self.perform(write, &mut evidence, run)).await?;
+            self.written.clone_from(&evidence.written);
+        }
+    }
+
+    async fn read(&self, session: &impl ClusterClient) -> Result<Evidence, Problem> {
+        let rules = self.service.rules();
+        let mut records = records::read(session).await?;
+
+        // A sync brings the ledger up to date by storing it, and a preview does that in memory.
+        if self.request.mode != Mode::Apply
+            && rules.watch.is_some()
+            && let Ok(stored) = records.ledger.known()
+        {
+            let cluster = session.read_cluster(Depth::Permitted).await?;
+            let ledger = ledger::followed(session, stored.as_deref(), &cluster).await?;
+            records.ledger = Observed::Known(Some(Arc::new(ledger)));
+        }
+        Ok(Evidence {
+            rules,
+            now: session.time(),
+            facts: self.facts.clone(),
+            resolved: self.resolved.clone(),
+            records,
+            written: self.written.clone(),
+        })
+    }
+
+    /// Performs a write, and adds its result to the evidence.
+    async fn perform(
+        &mut self,
+        write: Write,
+        Evidence {
+            rules,
+            records,
+            written,
+            ..
+        }: &mut Evidence,
+        run: &mut Run<'_, S>,
+    ) -> Result<(), Problem> {
+        let cluster = rules.section.as_deref().unwrap_or_default();
+        match write {
+            Write::ApplyStop(stop) => {
+                // If the session is lost now, the stop may have been applied.
+                self.written.stop = Some(StopResult::Applied);
+                let result = fleet_stop::apply(self.service, (cluster, &stop), run.link, run.cancel).await?;
+                written.stop.get_or_insert(result);
+            }
+            Write::ClaimTurn(commit) => {
+                let Some(facts) = &mut self.facts else {
+                    unreachable!("only the facts call for a turn")
+                };
+                written.turn = Some(turn::claim(self.service, Arc::make_mut(facts), cluster, &commit).await);
+            }
+            Write::LeaveStage => {
+                ledger::update(run.link.session(), |ledger, _| ledger.stage = None).await?;
+            }
+            Write::StoreLedger {
+                admitted,
+                may_lift_stop,
+            } => {
+                let session = run.link.session();
+                let stored = ledger::update(session, |ledger, reading| {
+                    if may_lift_stop && let Some(watch) = &rules.watch {
+                        ledger.note_failed_hosts(reading, (&rules.hosts, watch), session.time());
+                    }
+                    if let Some(stage) = &rules.stage {
+                        ledger.admit(stage, admitted.as_ref());
+                    }
+                });
+                match stored.await {
+                    Ok((ledger, reading)) => {
+                        records.ledger = Observed::Known(Some(Arc::new(ledger)));
+                        written.replaced = reading.current();
+                    }
+                    // A rollback must never be prevented.
+                    Err(_) if self.request.intent == Intent::Rollback => {}
+                    Err(problem) => return Err(problem),
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use super::{Goal, Operation, OperationStep, Request, Scope};
+use super::{Goal, Mode, Operation, OperationStep, Request, Scope};
 use crate::gate::Blocker;
 use crate::model::acl::{ALL, Acl, Identity, READ};
 use crate::model::acl_rules::{AclMode, SELF};
 use crate::model::cluster::ClusterReading;
 use crate::model::{LiveTree, ZnodePath, listed, printable};
 use crate::plan::acls::{AclCheck, AclFault, AclMatcher, AclSelection, FoundAcl, Target};
-use crate::plan::{Plan, WireSizes};
+use crate::plan::{Change, Plan, WireSizes};
 
 /// The maximum number of znodes named in a warning.
 const NAMED_MAX: usize = 5;
@@ -65,7 +65,11 @@ impl Operation {
         }
         let has_parents =
             self.restored().is_some() && !(plan.parents.is_empty() && self.closed_parents().is_empty());
-        let is_needed = has_rules || has_encrypted || has_parents || !self.restored_targets(&live).is_empty();
+        let is_needed = has_rules
+            || has_encrypted
+            || !self.previewed_secrets(&plan).is_empty()
+            || has_parents
+            || !self.restored_targets(&live).is_empty();
         if !is_needed || self.redaction.is_some() {
             return self.judge_plan(plan, &live);
         }
@@ -101,6 +105,10 @@ impl Operation {
         }
         let mut others = AclCheck::uncached_paths(&plan, self.files.desired.as_deref(), &targets);
         others.extend(self.closed_parents().into_iter().map(|it| it.path.clone()));
+        for path in self.previewed_secrets(&plan) {
+            others.extend(path.parent());
+            others.insert(path.clone());
+        }
         let memory = self.memory.as_ref().filter(|_| matches!(self.goal, Goal::Sync));
         let known = |target: &Target| match target.live {
             None => Some(FoundAcl::Absent),
@@ -153,6 +161,18 @@ impl Operation {
             () => self.acls.faults.push(AclFault::DropsIdentities(dropped)),
         }
         (self.acls.session, self.acls.own) = (session, own);
+    }
+
+    /// Returns the secret znodes that a previewed plan overwrites, each of which the real operation would guard.
+    fn previewed_secrets<'p>(&self, plan: &'p Plan) -> Vec<&'p ZnodePath> {
+        if self.options.mode == Mode::Apply || self.options.is_comparison {
+            return Vec::new();
+        }
+        let (_, sets, _) = plan.parts();
+        sets.iter()
+            .map(Change::path)
+            .filter(|path| plan.secret.has(path))
+            .collect()
     }
 
     fn has_acl_rules(&self) -> bool {
@@ -321,6 +341,9 @@ impl Operation {
             secret: &plan.secret,
         };
         let (mut acls, mut faults) = judging.judge();
+        for path in self.previewed_secrets(&plan) {
+            faults.extend(judging.unguardable(path, &acls));
+        }
         self.keep_secrets_closed(&mut acls, &plan.secret);
         self.acls.faults.append(&mut faults);
         let bytes = |acl: &Arc<Acl>| WireSizes::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));

@@ -116,6 +116,34 @@ impl AclCheck<'_> {
         (acls, faults)
     }
 
+    /// Returns the refusal to write decrypted data to a znode that another client could replace, and that cannot get a
+    /// child which prevents that. The ACLs of the znode and of its parent must be among `others`.
+    ///
+    /// A sync learns this from the server when it creates that child; this function predicts it for a preview.
+    pub fn unguardable(&self, path: &ZnodePath, acls: &AclPlan) -> Option<AclFault> {
+        let while_written = |path: &ZnodePath| match (acls.change_at(path), self.others.get(path)?) {
+            (Some(change), _) => Some(change.interim.as_ref().unwrap_or(&change.new)),
+            (None, FoundAcl::Present(live)) => Some(&live.acl),
+            (None, FoundAcl::Hidden | FoundAcl::Absent) => None,
+        };
+        let acl = while_written(path)?;
+        let parent = while_written(&path.parent()?).map_or_else(Acl::open, |parent| Acl::clone(parent));
+        if !acl.is_replaceable_below(&parent) {
+            return None;
+        }
+
+        // A session that may not write stands in for a syncer, whose identity is unknown.
+        let ours = acl.possibly_granted_to(self.session);
+        let syncers = if ours & WRITE == 0 {
+            acl.grants().fold(0, |all, (_, permissions)| all | permissions)
+        } else {
+            ours
+        };
+        let needed = CREATE | DELETE;
+        let can_guard = syncers & needed == needed && acl.anonymous_permissions() & needed == 0;
+        (!can_guard).then(|| AclFault::Replaceable(path.clone()))
+    }
+
     fn target(&self, path: &ZnodePath) -> Option<&Target> {
         let place = self.targets.binary_search_by(|it| it.path.cmp(path));
         place.ok().map(|place| &self.targets[place])

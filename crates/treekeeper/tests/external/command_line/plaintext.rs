@@ -199,7 +199,12 @@ fn decrypted_data_is_not_written_to_a_znode_that_cannot_be_guarded() {
     keyed.commit("two", &[]);
     assert_snapshot!(secured.refused("sync", 3), @"refused[TK1024]: decrypted data is not written to /app, because another client could replace that znode meanwhile");
     assert!(secured.keeper.text("/app").contains(&format!("{PLANTED}-one")));
+    assert_eq!(secured.refused("sync --dry-run", 3), secured.refused("sync", 3));
+    let plan = || secured.scene.treekeeper.stdout(&["plan", "--json"]);
+    assert!(plan().contains("TK1024"), "{}", plan());
+
     secured.open("/", Permissions::READ);
+    assert!(!plan().contains("TK1024"));
     secured.run("sync", 0);
 }
 

@@ -41,12 +41,14 @@ pub async fn read_links<T>(
     session.run(&mut FollowLinks::new(question)).await
 }
 
-/// Returns the znodes that the state lists as holding decrypted data; none if it may not be read.
+/// Returns the znodes that the state lists as holding decrypted data; all, if it is unreadable.
 ///
 /// # Errors
 /// A lost session, the request deadline.
 pub async fn decrypted(session: &Session) -> Result<SecretPaths, ZkError> {
-    Ok(decrypted_below(session, "").await?.unwrap_or_default())
+    Ok(decrypted_below(session, "")
+        .await?
+        .unwrap_or_else(SecretPaths::everything))
 }
 
 /// Returns the znodes with decrypted data that the state below a chroot lists, relative to that chroot; `None` if that

@@ -64,6 +64,11 @@ impl Encrypted {
 pub struct SecretPaths(BTreeSet<String>);
 
 impl SecretPaths {
+    /// Returns the set of all znodes, which stands in for a list that cannot be read.
+    pub fn everything() -> SecretPaths {
+        SecretPaths(BTreeSet::from([SUBTREE.to_owned()]))
+    }
+
     /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

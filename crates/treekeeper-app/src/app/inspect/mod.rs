@@ -29,7 +29,8 @@ use crate::zk::{self, ReadMethod, Session, ZkError};
 pub struct Subtree {
     tree: LiveTree,
     path: ZnodePath,
-    decrypted: SecretPaths,
+    /// `None` if the state, which lists these znodes, is unreadable.
+    decrypted: Option<SecretPaths>,
 }
 
 impl Subtree {
@@ -52,7 +53,7 @@ impl Subtree {
         if is_there {
             let path = path.clone();
             // The list of decrypted znodes is read last, because a sync adds a znode to it before writing the data.
-            let decrypted = zk::decrypted(session).await?;
+            let decrypted = zk::decrypted_below(session, "").await?;
             return Ok(Subtree {
                 tree,
                 path,
@@ -67,7 +68,8 @@ impl Subtree {
 
     /// Masks the secrets in the subtree. `secret_names` are masked in addition to the built-in names.
     pub fn mask(&mut self, secret_names: &SecretNames) {
-        mask_tree(&mut self.tree, secret_names, &self.decrypted);
+        let decrypted = self.decrypted.clone().unwrap_or_else(SecretPaths::everything);
+        mask_tree(&mut self.tree, secret_names, &decrypted);
     }
 
     /// Returns the subtree as text for display.
@@ -111,14 +113,15 @@ impl Subtree {
         })
     }
 
-    /// Returns the znodes of the subtree that hold decrypted data.
+    /// Returns the znodes of the subtree that are known to hold decrypted data.
     pub fn decrypted(&self) -> Vec<ZnodePath> {
-        let all = self
-            .tree
+        let Some(decrypted) = self.decrypted.as_ref().filter(|paths| !paths.is_empty()) else {
+            return Vec::new();
+        };
+        self.tree
             .walk_from(self.node())
-            .filter(|_| !self.decrypted.is_empty());
-        all.map(|id| self.tree.path(id))
-            .filter(|path| self.decrypted.has(path))
+            .map(|id| self.tree.path(id))
+            .filter(|path| decrypted.has(path))
             .collect()
     }
 
@@ -151,7 +154,7 @@ impl Subtree {
             &self.tree,
             self.node(),
             &acls,
-            (secret_names, &self.decrypted),
+            (secret_names, &self.decrypted.clone().unwrap_or_default()),
         ))
     }
 

@@ -388,11 +388,13 @@ impl StateReading {
         }
     }
 
-    /// Returns the znodes whose data are secret because they were decrypted.
+    /// Returns the znodes whose data are secret because they were decrypted; all, if the state is unreadable.
     pub fn decrypted(&self) -> SecretPaths {
-        self.state()
-            .map(|state| state.decrypted.clone())
-            .unwrap_or_default()
+        match self {
+            Observed::Known(StateNode::Present(state, _)) => state.decrypted.clone(),
+            Observed::Known(StateNode::Absent) => SecretPaths::default(),
+            Observed::Unreadable { .. } => SecretPaths::everything(),
+        }
     }
 
     /// Returns whether a sync in batches is running or was interrupted.

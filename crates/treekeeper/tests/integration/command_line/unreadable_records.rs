@@ -163,3 +163,26 @@ fn stop_works_while_a_record_is_unreadable() {
         fleet.run(&format!("resume {commit} --force")).expect(0);
     });
 }
+
+#[test]
+fn all_data_is_masked_while_the_list_of_decrypted_znodes_is_unreadable() {
+    let (fleet, _) = synced("0s");
+    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let session = &fleet.clusters["dev-1"].1;
+    session.create("/vault", b"open sesame");
+    let is_shown = || {
+        [
+            fleet.run("tree /vault --mask").stdout,
+            get(&address, "/clusters/dev-1/tree?path=/vault").1,
+        ]
+        .map(|text| text.contains("sesame"))
+    };
+    wait("the data", || is_shown() == [true, true]);
+
+    hide(session, "/treekeeper/state");
+    assert_eq!(is_shown(), [false, false]);
+
+    reveal(session, "/treekeeper/state");
+    session.set("/treekeeper/state", b"damaged");
+    assert_eq!(is_shown(), [false, false]);
+}

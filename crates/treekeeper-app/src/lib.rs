@@ -15,4 +15,5 @@ pub mod process;
 pub mod program;
 pub mod progress;
 pub mod runtime;
+pub mod solr;
 pub mod zk;

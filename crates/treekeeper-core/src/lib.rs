@@ -6,12 +6,13 @@
 //! crates below it.
 
 pub use treekeeper_model::{code, model};
-pub use treekeeper_sources::{adoption, capture, document, expression, layer, treefile};
+pub use treekeeper_sources::{capture, document, expression, layer, treefile};
 pub use treekeeper_sync::{
     access, action, convergence, exchange, gate, intervention, operation, plan, reconciler, snapshot, solr,
 };
 
 pub mod admission;
+pub mod adoption;
 pub mod controller;
 pub mod explain;
 pub mod notification;

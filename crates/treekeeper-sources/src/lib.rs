@@ -5,7 +5,6 @@
 use getrandom as _;
 use treekeeper_model::{code, model};
 
-pub mod adoption;
 pub mod capture;
 pub mod document;
 pub mod expression;

@@ -24,8 +24,9 @@ use super::approve::approve;
 use super::connection::compute_digest_in_background;
 use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
-use super::{Connection, Job, RepositorySource, Solr, Updates, no_repository};
+use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::progress::Amount;
+use crate::solr::{Solr, read_collections};
 use crate::zk::{self, ExpectedChildren, ZkError};
 
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
@@ -228,7 +229,7 @@ impl Driver<'_> {
             Request::AcquireLock(wait, style) => self.acquire(wait, style).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
             Request::ReadCollections(roots) => {
-                Answer::Observed(zk::read_collections(session, &roots).await?.into())
+                Answer::Observed(read_collections(session, &roots).await?.into())
             }
             Request::ListFailedCores => Answer::FailedCores(self.failed_cores().await?),
             Request::Survey(scope) => Answer::Surveyed(Box::new(zk::survey(session, scope).await?)),

@@ -23,7 +23,6 @@ mod prefetch;
 mod reopen;
 mod revise;
 mod settings;
-mod solr;
 mod source;
 mod updates;
 mod validate_keys;
@@ -37,6 +36,7 @@ use treekeeper_core::model::remedy::{Fix, Retry};
 use treekeeper_core::operation::{Failure, KnownCommits, Operation, Outcome, Receipt};
 
 use crate::progress::Amount;
+use crate::solr::Solr;
 
 pub use against::run_against;
 pub use branch::{branch, branch_at};
@@ -50,7 +50,6 @@ pub use intervene::{intervene, intervene_on};
 pub use live::{CacheClient, CacheRequest};
 pub use mounts::{MountResult, kind, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
-pub use solr::{Solr, SolrLogin};
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};
 pub use validation::{regular_file, schema_file};

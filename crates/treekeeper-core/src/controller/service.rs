@@ -21,6 +21,7 @@ use crate::promotion::{Facts, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
+use crate::solr::ReloadResults;
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;
@@ -138,4 +139,24 @@ pub struct Round {
     pub results: Vec<(Step, StepResult)>,
     /// Whether a collection that was broken before has loaded.
     pub is_fix: bool,
+}
+
+impl Round {
+    /// Returns the round that begins with these reloads, and adds their warnings and collections to the receipt.
+    pub fn of_reloads(reloads: ReloadResults, receipt: &mut Receipt) -> Round {
+        receipt.warnings.extend(reloads.warnings);
+        for name in reloads.reloaded {
+            receipt.follow_up.reloaded.retain(|other| *other != name);
+            receipt.follow_up.reloaded.push(name);
+        }
+
+        let results = reloads
+            .results
+            .into_iter()
+            .map(|(reload, result)| (Step::Reload(reload), result));
+        Round {
+            results: results.collect(),
+            is_fix: reloads.is_fix,
+        }
+    }
 }

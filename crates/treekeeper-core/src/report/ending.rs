@@ -18,9 +18,9 @@ use crate::code::Code;
 use crate::gate::Blocker;
 use crate::model::Revision;
 use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
-use crate::plan::configsets::NeededReload;
 use crate::plan::saved::StaleItem;
 use crate::reconciler;
+use crate::solr::NeededReload;
 
 /// The most stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;

@@ -4,7 +4,7 @@ use super::exit::follow_up_failure;
 use super::line::{Line, Word};
 use crate::model::printable;
 use crate::operation::{FollowUpEnd, Outcome, Receipt};
-use crate::plan::configsets::{NeededReload, named};
+use crate::solr::{NeededReload, named};
 
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` tries again; `treekeeper sync --drop-reload` gives up";

@@ -25,7 +25,6 @@ use treekeeper_core::model::{
     ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
 };
 use treekeeper_core::operation::{OpFault, Refusal, Stale};
-use treekeeper_core::plan::configsets;
 use treekeeper_core::plan::saved::{SavedFault, StaleItem};
 use treekeeper_core::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
 use treekeeper_core::report::remedies::{Command, sentence};
@@ -280,10 +279,10 @@ fn every_refusal_is_explained_in_its_own_words() {
             has_deployed: true,
             sides: Vec::new(),
         }),
-        Blocker::ConfigsetInUse(configsets::BrokenConfigset {
+        Blocker::ConfigsetInUse(treekeeper_core::solr::BrokenConfigset {
             configset: ZnodePath::fixed("/configs/shop"),
-            loses: configsets::EssentialFile::Config,
-            users: configsets::ConfigsetUsers {
+            loses: treekeeper_core::solr::EssentialFile::Config,
+            users: treekeeper_core::solr::ConfigsetUsers {
                 collections: vec!["products".to_owned()],
                 unknown: Vec::new(),
             },

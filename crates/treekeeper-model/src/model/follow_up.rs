@@ -161,6 +161,15 @@ impl Owed {
         }
     }
 
+    /// Returns the steps that are reloads.
+    pub fn reloads(&self) -> Vec<&Reload> {
+        let reloads = self.steps.iter().filter_map(|step| match step {
+            Step::Reload(reload) => Some(reload),
+            Step::Hook { .. } => None,
+        });
+        reloads.collect()
+    }
+
     /// Returns the refused commit, if every remaining step was refused.
     pub fn refused(&self) -> Option<&Revision> {
         self.attempt.as_ref()?.refused.as_ref()

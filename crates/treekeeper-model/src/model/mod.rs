@@ -36,7 +36,6 @@ mod redaction;
 pub mod remedy;
 pub mod secret;
 mod shared;
-pub mod solr;
 mod spelling;
 mod subtrees;
 mod text;

@@ -7,8 +7,8 @@ use crate::model::protect::Protection;
 use crate::model::remedy::{LiftBlocker, Remedy};
 use crate::model::{ClusterVersion, Revision, ZnodePath, printable};
 use crate::plan::acls::AclFault;
-use crate::plan::configsets::BrokenConfigset;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
+use crate::solr::BrokenConfigset;
 
 /// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

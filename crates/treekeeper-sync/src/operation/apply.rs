@@ -34,7 +34,13 @@ impl Operation {
         let mut blockers = protected(&plan);
         blockers.extend(self.losses(&plan));
         blockers.extend(drift);
-        blockers.append(&mut self.configsets.blockers);
+        blockers.extend(
+            self.configsets
+                .effect
+                .broken
+                .drain(..)
+                .map(Blocker::ConfigsetInUse),
+        );
         blockers.extend(self.acl_blockers());
         self.warn_of_masked_acls(&plan);
         blockers.extend(self.backup_blocker());

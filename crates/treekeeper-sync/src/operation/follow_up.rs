@@ -31,7 +31,14 @@ impl Operation {
 
     /// Returns the write that records the steps which a plan owes. `place` tells two records of one plan apart.
     pub(super) fn owing(&self, plan: &Plan, place: &str) -> Option<Op> {
-        let mut steps: Vec<Step> = self.configsets.owed.iter().cloned().map(Step::Reload).collect();
+        let mut steps: Vec<Step> = self
+            .configsets
+            .effect
+            .owed
+            .iter()
+            .cloned()
+            .map(Step::Reload)
+            .collect();
         for hook in &self.context.follow_ups.hooks {
             let paths: BTreeSet<ZnodePath> = hook.written(plan).cloned().collect();
             let step = (!paths.is_empty()).then(|| Step::hook(hook.globs(), paths));

@@ -11,9 +11,9 @@ use crate::gate::Blocker;
 use crate::model::RootScope;
 use crate::model::cluster::ClusterState;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
-use crate::plan::configsets::NeededReload;
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
+use crate::solr::NeededReload;
 use crate::treefile::Diagnostic;
 
 /// A log line, exactly as zc.zkdeployment wrote it.

@@ -10,7 +10,6 @@ mod batch;
 mod between;
 mod budget;
 mod conceal;
-pub mod configsets;
 mod diff;
 mod digest;
 pub mod display;

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Reloaded;
-use super::response::before_quotation;
+use super::cloud::{Collection, Replica};
+use super::response::{Reloaded, before_quotation};
 use crate::model::follow_up::StepResult;
-use crate::model::solr::{Collection, Replica};
 use crate::model::{listed, printable};
 
 /// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.

@@ -1,12 +1,26 @@
-//! The interpretation of Solr's responses to a reload: loaded, refused, or no verdict.
+//! Everything that the core knows about Solr.
+//!
+//! The rest of the code uses it for three jobs: [`layout`] tells `init` which znodes to adopt, [`ChangedConfigsets`]
+//! checks a plan, and [`reload()`] acts after the write, through the [`Nodes`] that the shell or the simulator provides.
 //!
 //! A refused RELOAD has the HTTP status 200, and the old core keeps serving. Only the `failure` object of the response
 //! and `initFailures` in a node's core STATUS show the refusal.
 
+mod api;
+mod check;
+mod cloud;
+mod configsets;
 mod judge;
+pub mod layout;
+mod reload;
 mod response;
 #[cfg(test)]
 mod tests;
 
-pub use judge::{Evidence, Judgement};
-pub use response::{Reloaded, Request, Response};
+pub use api::{Nodes, Unanswered, core_status, failed_before};
+pub use check::{ChangedConfigsets, PlanEffect};
+pub use cloud::SolrCloud;
+pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};
+pub use judge::Evidence;
+pub use reload::{Configsets, ReloadResults, reload};
+pub use response::Response;

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use insta::assert_snapshot;
 
+use super::cloud::{Collection, Replica};
+use super::judge::Judgement;
+use super::response::Request;
 use super::*;
-use crate::model::solr::{Collection, Replica};
 
 const NODE: &str = "127.0.0.1:8983_solr";
 const CORE: &str = "shop_shard1_replica_n1";

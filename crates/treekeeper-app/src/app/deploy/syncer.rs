@@ -6,7 +6,8 @@ use treekeeper_core::promotion::OnFailure;
 use super::hooks::HookEnvironment;
 use super::policy::SyncPolicy;
 use crate::app::repository::memory::GenerationRecord;
-use crate::engine::{ConnectionOptions, Job, RepositorySource, Solr};
+use crate::engine::{ConnectionOptions, Job, RepositorySource};
+use crate::solr::Solr;
 use crate::zk::SessionOptions;
 
 /// The settings that all operations on a cluster share.

@@ -5,7 +5,6 @@
 
 mod cluster;
 mod hardening;
-mod solr;
 mod verdict;
 
 use std::sync::Arc;
@@ -28,8 +27,8 @@ use treekeeper_core::report::remedies::{Command, sentence, sentences};
 use super::problem::Problem;
 use super::repository::Repository;
 use crate::app::repository::memory::GenerationRecord;
-use crate::engine::Solr;
 use crate::git;
+use crate::solr::{self, Solr};
 use crate::zk::{self, Session, SessionOptions, ZkError};
 
 /// Timeout of one ZooKeeper request.

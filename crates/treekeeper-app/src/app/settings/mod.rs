@@ -47,8 +47,9 @@ use crate::app::deploy::syncer::Syncer;
 use crate::app::promotion::health_check::HealthCheck;
 use crate::app::repository::memory::GenerationRecord;
 use crate::app::repository::mirror_place::{default_mirror, mirror_in};
-use crate::engine::{Decrypters, Solr};
+use crate::engine::Decrypters;
 use crate::git::{GitOptions, ProcessLimits, ReadLimits};
+use crate::solr::Solr;
 use crate::zk::{NewAcl, SessionOptions};
 
 /// All settings, read and merged.

@@ -7,8 +7,8 @@ use hyper::header::HeaderValue;
 use crate::app::config::{self, Config, SolrKeys, UrlKey};
 use crate::app::duration::duration;
 use crate::app::problem::Problem;
-use crate::engine::{Solr, SolrLogin};
 use crate::http::{Address, Authorities};
+use crate::solr::{Solr, SolrLogin};
 
 /// Returns the configured Solr, with the secrets that it needs, which are read here.
 ///

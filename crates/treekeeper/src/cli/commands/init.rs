@@ -45,8 +45,6 @@ pub struct InitArgs {
     yes: bool,
 }
 
-const SOLR_SECTION: &str = "[solr]\nurl = \"http://localhost:8983/solr\"\n";
-
 /// A new repository.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct InitReply {
@@ -328,7 +326,8 @@ impl InitReply {
             secret_lines: secrets.map(secret).collect(),
             unvalidated: roots.iter().flat_map(|root| root.unvalidated.clone()).collect(),
             next: next_commands(global, settings, directory),
-            solr: (has_solr && matches!(settings.solr(), Ok(None))).then_some(SOLR_SECTION),
+            solr: (has_solr && matches!(settings.solr(), Ok(None)))
+                .then_some(treekeeper_app::solr::SECTION_EXAMPLE),
         }
     }
 

@@ -1,15 +1,16 @@
 //! Runs the steps after a write: Solr reloads and `[[after_sync]]` commands.
 
 mod commands;
-mod solr;
 
 use treekeeper_core::controller::Round;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::follow_up::{Owed, Step};
 use treekeeper_core::operation::Receipt;
+use treekeeper_core::solr;
 
 use super::syncer::Syncer;
 use crate::engine::Updates;
+use crate::solr::LiveConfigsets;
 use crate::zk::Session;
 
 pub use commands::run_optional;
@@ -24,7 +25,17 @@ pub struct Steps<'a> {
 impl Steps<'_> {
     /// Runs the reloads and the required commands of a record.
     pub async fn run(&self, owed: &Owed, cluster: &ClusterReading, receipt: &mut Receipt) -> Round {
-        let mut round = solr::reload(self, owed, cluster, receipt).await;
+        let configsets = LiveConfigsets {
+            session: self.session,
+            secret_names: &self.syncer.policy.secret_names,
+            decrypted: cluster.state.fault().is_none().then(|| cluster.state.decrypted()),
+            is_in_stage: self.syncer.is_in_stage,
+            progress: self.updates.progress(),
+        };
+        let reloads = owed.reloads();
+        let reloading = solr::reload(self.syncer.solr.as_ref(), &configsets, &reloads);
+        let mut round = Round::of_reloads(self.updates.during(reloading).await, receipt);
+
         // The record may hold a shortened list of paths. Only the process that applied the plan has all of them.
         let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.transactions > 0;
         let plan = receipt.plan.as_deref().filter(|_| is_own);

@@ -1,22 +1,25 @@
 //! Checks the login to each Solr node, that it uses this ZooKeeper, and that every live node is listed.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use treekeeper_core::exchange::Client;
 use treekeeper_core::model::{ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
+use treekeeper_core::solr::{Nodes, core_status};
 
-use crate::engine::Solr;
+use super::client::Solr;
 use crate::http::Address;
 use crate::zk::{Session, ZkError};
 
 const SUBJECT: &str = "solr";
+const REQUEST_MAX: Duration = Duration::from_secs(15);
 
 /// The maximum number of nodes that a finding lists.
 const NAMED_MAX: usize = 10;
 
 /// Returns a finding for each configured node, and one for the live nodes that are not configured.
-pub(super) async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, ZkError> {
+pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, ZkError> {
     let (mut findings, mut unlisted, mut listed_nodes) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     for url in &solr.urls {
         let node = match Node::ask(solr, url).await {
@@ -74,15 +77,8 @@ struct Node {
 impl Node {
     async fn ask(solr: &Solr, url: &Address) -> Result<Node, String> {
         let of_node = |why| format!("{url} {why}");
-        solr.ask(
-            url,
-            "/admin/cores",
-            &[("action", "STATUS"), ("indexInfo", "false")],
-        )
-        .await?
-        .failed_cores()
-        .map_err(of_node)?;
-        let response = solr.ask(url, "/admin/info/system", &[]).await?;
+        core_status(solr, url, REQUEST_MAX).await?;
+        let response = solr.get(url, "/admin/info/system", &[], REQUEST_MAX).await?;
         let system = response.body().map_err(of_node)?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();
         Ok(Node {

@@ -6,14 +6,13 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Change, Plan};
-use crate::model::solr::SolrCloud;
+use super::cloud::SolrCloud;
+use super::layout::CONFIG_FILE;
 use crate::model::{LiveTree, ZnodePath, listed, printable};
+use crate::plan::{Change, Plan};
 
 /// The maximum number of collections that a message names.
 const NAMED_MAX: usize = 20;
-
-const CONFIG_FILE: &str = "solrconfig.xml";
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.
 const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];

@@ -7,8 +7,9 @@
 use crate::document::{Document, Format};
 use crate::model::protect::name_matches;
 use crate::model::{LiveTree, NodeId};
+use crate::solr::layout;
 
-use At::{Anywhere, Below, Named, Root, Top, WithXml};
+use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
 
 /// The system that reads a subtree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
@@ -45,6 +46,8 @@ enum At {
     WithXml,
     /// A top-level znode with one of these names.
     Top(&'static str),
+    /// Wherever this function returns true.
+    Recognized(fn(&LiveTree, NodeId) -> bool),
 }
 
 const fn state_only(
@@ -73,13 +76,9 @@ static APPLICATIONS: [Application; 16] = [
     Application {
         reason: "Solr's runtime state",
         system: System::Solr,
-        signatures: &[
-            (Anywhere, "live_nodes"), (Anywhere, "overseer_elect"), (Anywhere, "configs collections"),
-            (Anywhere, "configs/*/solrconfig.xml"), (Root, "configs"),
-        ],
-        configuration: "configs security.json solr.xml",
-        state: "aliases.json autoscaling autoscaling.json clusterprops.json clusterstate.json collections live_nodes \
-                node_roles overseer overseer_elect packages.json packagestore packageStore roles.json",
+        signatures: &[(Recognized(layout::is_home), "")],
+        configuration: layout::CONFIGURATION,
+        state: layout::STATE,
     },
     Application {
         reason: "Patroni's runtime state",
@@ -180,6 +179,7 @@ pub(super) fn at_home(tree: &LiveTree, id: NodeId) -> impl Iterator<Item = &'sta
         let is_at = match at {
             Anywhere => true,
             Root => is_root,
+            Recognized(is_home) => is_home(tree, id),
             Below => !is_root,
             WithXml => !is_root && find(tree, id, paths).into_iter().any(|id| is_fragment(tree, id)),
             Named(wanted) => name == *wanted,

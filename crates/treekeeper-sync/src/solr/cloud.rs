@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
 use serde_json::Value;
 
-use super::{LiveTree, NodeId, ZnodePath};
+use crate::model::{LiveTree, NodeId, ZnodePath};
 
 /// The largest `state.json` that is decompressed.
 const STATE_BYTES_MAX: usize = 64 << 20;

@@ -4,8 +4,7 @@ use treekeeper_core::exchange::ReadMethod;
 use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::Scope;
 
-use super::read::{ExpectedChildren, child_names, observe_more};
-use super::{Session, ZkError};
+use crate::zk::{ExpectedChildren, Session, ZkError, child_names, observe_more};
 
 /// Reads the live nodes and the collections below these znodes, with each collection's `state.json`.
 ///

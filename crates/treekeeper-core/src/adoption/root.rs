@@ -9,20 +9,13 @@ use crate::layer::{Rules, export_files, print_leaves};
 use crate::model::protect::Glob;
 use crate::model::secret::{Neighbors, first_secret, has_secrets};
 use crate::model::{Layout, LiveTree, NodeData, NodeId, SharedBytes, ZnodePath, decode};
+use crate::solr::layout;
 use crate::treefile::{PrintOptions, export};
 
 /// ZooKeeper appends this many digits to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
 
 const DECRYPTED: &str = "it holds data that treekeeper decrypted";
-
-/// The files that Solr's Config API and managed resources write, and the Schema Designer's temporary configsets.
-const SOLR_WRITES: [&str; 4] = [
-    "._designer_*",
-    "*/configoverlay.json",
-    "*/params.json",
-    "*/_*.json",
-];
 
 /// How a subtree is kept in the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,9 +113,7 @@ fn reason_to_skip(tree: &LiveTree, top: NodeId, system: System) -> Option<&'stat
     let is_transient =
         |id: NodeId| tree.content(id).ephemeral_owner.is_some() || sequence_prefix(tree.name(id)).is_some();
     let has_data = |id: NodeId| !tree.content(id).data.is_empty() && !is_transient(id);
-    let is_blank =
-        || matches!(decode(&tree.content(top).data), NodeData::Properties(it) if it.entries().is_empty());
-    if system == System::Solr && tree.name(top) == "security.json" && is_blank() {
+    if system == System::Solr && layout::is_placeholder(tree, top) {
         Some("Solr's placeholder, which its Security API fills")
     } else if tree.walk_from(top).any(has_data) {
         None
@@ -163,7 +154,7 @@ impl AdoptedSubtree {
     /// Ignores the znodes that the application writes among its configuration, even if they do not exist yet.
     fn ignore_application_writes(&mut self) {
         let (globs, reason): (&[&str], _) = match self.system {
-            System::Solr if self.path.name() == "configs" => (&SOLR_WRITES, "written by Solr's APIs"),
+            System::Solr => (layout::api_writes(&self.path), "written by Solr's APIs"),
             System::Dubbo => (&["mapping"], "written by Dubbo's providers"),
             _ => return,
         };

@@ -1,0 +1,106 @@
+//! The configsets in ZooKeeper during a reload: their collections, and the secrets that Solr's errors must not show.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use treekeeper_core::exchange::Client;
+use treekeeper_core::model::follow_up::Reload;
+use treekeeper_core::model::secret::{MASK, SecretNames, is_secret_place, secrets_in};
+use treekeeper_core::model::{SecretPaths, ZnodePath};
+use treekeeper_core::solr::{Configsets, Evidence, SolrCloud};
+
+use super::collections::read_collections;
+use crate::plaintext;
+use crate::progress::{Amount, Progress};
+use crate::zk::{self, Session};
+
+/// A shorter value would also mask parts of words.
+const SECRET_BYTES_MIN: usize = 3;
+
+/// The configsets of one cluster, on one session.
+pub struct LiveConfigsets<'a> {
+    pub session: &'a Session,
+    pub secret_names: &'a SecretNames,
+    /// The znodes that hold decrypted data; `None` if the state cannot be read.
+    pub decrypted: Option<SecretPaths>,
+    pub is_in_stage: bool,
+    pub progress: &'a Progress,
+}
+
+impl Configsets for LiveConfigsets<'_> {
+    async fn clouds(&self, reloads: &[&Reload]) -> Result<BTreeMap<ZnodePath, SolrCloud>, String> {
+        let roots: BTreeSet<ZnodePath> = reloads
+            .iter()
+            .map(|reload| SolrCloud::root_of(&reload.configset))
+            .collect();
+        let read = read_collections(self.session, &Vec::from_iter(roots))
+            .await
+            .map_err(|error| error.to_string())?;
+
+        let mut clouds = BTreeMap::new();
+        for Reload { configset, .. } in reloads {
+            let stat = self.session.stat(configset.as_str()).await;
+            if stat.map_err(|error| error.to_string())?.is_some() {
+                clouds.insert(
+                    configset.clone(),
+                    SolrCloud::of(&SolrCloud::root_of(configset), &read),
+                );
+            }
+        }
+        Ok(clouds)
+    }
+
+    async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>) {
+        let Some(secrets) = self.secrets_of(configset).await else {
+            return evidence.withhold_messages(plaintext::WITHHELD, |message| {
+                plaintext::withhold("Solr", message)
+            });
+        };
+        for cause in evidence.messages() {
+            let masked = secrets
+                .iter()
+                .fold(cause.clone(), |cause, secret| cause.replace(secret, MASK));
+            *cause = self.secret_names.mask(&masked).into_owned();
+        }
+    }
+
+    fn are_promoted(&self) -> bool {
+        self.is_in_stage
+    }
+
+    fn begin_progress(&self, collections: usize) {
+        self.progress
+            .begin("reloading collections", Amount::Known(collections));
+    }
+
+    fn advance_progress(&self) {
+        self.progress.advance(1);
+    }
+}
+
+impl LiveConfigsets<'_> {
+    /// Returns the values in a configset that plans mask, the longest first; `None` if they cannot all be known.
+    async fn secrets_of(&self, configset: &ZnodePath) -> Option<Vec<String>> {
+        if self.decrypted.as_ref()?.has_any_within(configset) {
+            return None;
+        }
+        let files = zk::observe_permitted(self.session, configset).await.ok()?;
+        let names = self.secret_names;
+        let mut found = Vec::new();
+        for id in files.walk() {
+            let text = String::from_utf8_lossy(&files.content(id).data);
+            let all = is_secret_place(&files.path(id), names).then_some(0..text.len());
+            let values = secrets_in(&text, names)
+                .into_iter()
+                .chain(all)
+                .flat_map(|range| text[range].lines());
+            let values = values.map(|value| value.trim().trim_matches(['"', '\'']));
+            found.extend(
+                values
+                    .filter(|value| value.len() >= SECRET_BYTES_MIN)
+                    .map(str::to_owned),
+            );
+        }
+        found.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        Some(found)
+    }
+}

@@ -1,0 +1,15 @@
+//! The shell's side of Solr: the HTTP client and the reads of ZooKeeper that the core's `solr` needs, and the checks of
+//! `doctor`.
+
+mod client;
+mod collections;
+mod configsets;
+mod doctor;
+
+pub use client::{Solr, SolrLogin};
+pub use collections::read_collections;
+pub use configsets::LiveConfigsets;
+pub use doctor::findings;
+
+/// The section that `init` suggests for the machine configuration.
+pub const SECTION_EXAMPLE: &str = "[solr]\nurl = \"http://localhost:8983/solr\"\n";

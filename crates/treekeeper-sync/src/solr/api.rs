@@ -1,0 +1,271 @@
+//! The sequence of requests to Solr's Collections and CoreAdmin APIs that reloads collections.
+//!
+//! Requests go only to the configured URLs, never to an address from a znode or a response.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::stream::{self, StreamExt};
+
+use super::cloud::Collection;
+use super::judge::Evidence;
+use super::response::{Reloaded, Request, Response};
+use crate::model::printable;
+
+/// The timeout of the request that is sent under the cluster lock.
+const BEFORE_WRITE_MAX: Duration = Duration::from_secs(5);
+/// The timeout of a request that loads no core.
+const REQUEST_MAX: Duration = Duration::from_secs(15);
+/// How long a synchronous reload is awaited. It is tried first because Solr checks an asynchronous one only once a
+/// second, which is several times as long as a small collection takes.
+const SYNCHRONOUS_MAX: Duration = Duration::from_secs(10);
+/// A collection with more replicas is reloaded asynchronously at once.
+const SYNCHRONOUS_REPLICAS_MAX: usize = 16;
+const POLL: Duration = Duration::from_millis(250);
+
+const COLLECTIONS: &str = "/admin/collections";
+const CORES: &str = "/admin/cores";
+
+/// The configured nodes of a SolrCloud, over HTTP or in the simulator.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Nodes {
+    /// The base URL of a node; `Display` is safe to print.
+    type Url: Display + 'static;
+
+    /// Returns the configured URLs.
+    fn urls(&self) -> &[Self::Url];
+    /// Returns how many collections are reloaded at a time.
+    fn parallel(&self) -> usize;
+    /// Returns how long the reload of one collection may take.
+    fn timeout(&self) -> Duration;
+
+    /// Sends a GET to one node.
+    async fn get(
+        &self,
+        node: &Self::Url,
+        path: &str,
+        parameters: &[(&str, &str)],
+        deadline: Duration,
+    ) -> Result<Response, Unanswered>;
+
+    /// Returns the time by a monotonic clock.
+    fn now(&self) -> Duration;
+    /// Sleeps for `span`.
+    async fn sleep(&self, span: Duration);
+    /// Returns an id that no other asynchronous request has.
+    fn unique_id(&self) -> String;
+}
+
+/// The reason why a request has no response; the text is safe to print.
+pub enum Unanswered {
+    Late(String),
+    Failed(String),
+}
+
+/// The cores that each responding node cannot load.
+type FailedCores<'a, N> = Vec<(&'a <N as Nodes>::Url, BTreeMap<String, String>)>;
+
+/// Returns the cores that fail to load before a write, on the nodes that respond.
+pub async fn failed_before(solr: &impl Nodes) -> BTreeSet<String> {
+    let (failed, _) = failed_cores(solr, solr.urls().iter(), BEFORE_WRITE_MAX).await;
+    failed
+        .into_iter()
+        .flat_map(|(_, cores)| cores.into_keys())
+        .collect()
+}
+
+/// Returns the cores that one node cannot load, each with its error.
+///
+/// # Errors
+/// Fails if the node does not respond as Solr does. The message is safe to print.
+pub async fn core_status<N: Nodes>(
+    solr: &N,
+    node: &N::Url,
+    deadline: Duration,
+) -> Result<BTreeMap<String, String>, String> {
+    let parameters = [("action", "STATUS"), ("indexInfo", "false")];
+    let response = solr.get(node, CORES, &parameters, deadline).await?;
+    response.failed_cores().map_err(|why| format!("{node} {why}"))
+}
+
+/// Reloads collections, each given with the cores that had failed before the write, and revives their dead cores.
+/// Calls `advance` after each collection. Also returns why some of the nodes did not respond.
+///
+/// # Errors
+/// Fails if no node responds. The message is safe to print.
+pub(super) async fn reload_all<'a>(
+    solr: &impl Nodes,
+    collections: &[(&'a Collection, &'a BTreeSet<String>)],
+    advance: impl Fn(),
+) -> Result<(Vec<Evidence<'a>>, Vec<String>), String> {
+    let (nodes, silent) = failed_cores(solr, solr.urls().iter(), REQUEST_MAX).await;
+    let nodes: Vec<_> = nodes.into_iter().map(|(node, _)| node).collect();
+    if nodes.is_empty() {
+        return Err(silent.join("; "));
+    }
+
+    let is_slow = Cell::new(false);
+    let reloads = collections.iter().map(async |&(collection, failed_before)| {
+        let reloaded = reload_collection(solr, &nodes, collection, &is_slow).await;
+        advance();
+        Evidence {
+            collection,
+            failed_before,
+            reloaded,
+            failed: BTreeMap::new(),
+            revived: BTreeSet::new(),
+        }
+    });
+    let mut all: Vec<Evidence<'a>> = stream::iter(reloads).buffered(solr.parallel()).collect().await;
+
+    retry_failed_cores(solr, &nodes, &mut all).await?;
+    Ok((all, silent))
+}
+
+/// Returns the failed cores of the nodes that respond, and why the others do not.
+async fn failed_cores<'a, N: Nodes>(
+    solr: &N,
+    nodes: impl Iterator<Item = &'a N::Url>,
+    deadline: Duration,
+) -> (FailedCores<'a, N>, Vec<String>) {
+    let mut requests = Vec::new();
+    for node in nodes {
+        requests.push(async move { (node, core_status(solr, node, deadline).await) });
+    }
+
+    let mut failed = Vec::new();
+    let mut silent = Vec::new();
+    for (node, response) in join_all(requests).await {
+        match response {
+            Ok(cores) => failed.push((node, cores)),
+            Err(why) => silent.push(why),
+        }
+    }
+    (failed, silent)
+}
+
+/// Reloads the failed cores of the collections one by one. That revives a dead core, which a collection's RELOAD
+/// skips, and otherwise gives the root cause, which `initFailures` lacks.
+async fn retry_failed_cores<N: Nodes>(
+    solr: &N,
+    nodes: &[&N::Url],
+    all: &mut [Evidence<'_>],
+) -> Result<(), String> {
+    let (failed, silent) = failed_cores(solr, nodes.iter().copied(), REQUEST_MAX).await;
+    if !silent.is_empty() {
+        return Err(silent.join("; "));
+    }
+    let mut retries = Vec::new();
+    for (node, cores) in failed {
+        for (core, error) in cores {
+            let owner = all
+                .iter()
+                .position(|it| it.reloaded.is_ok() && it.has_core(&core));
+            retries.extend(owner.map(|owner| async move {
+                let parameters = [("action", "RELOAD"), ("core", &core)];
+                let response = solr.get(node, CORES, &parameters, solr.timeout()).await;
+                (owner, core, error, response)
+            }));
+        }
+    }
+    let retried: Vec<_> = stream::iter(retries).buffered(solr.parallel()).collect().await;
+    for (owner, core, error, response) in retried {
+        match response {
+            Ok(response) if response.body().is_ok() => drop(all[owner].revived.insert(core)),
+            Ok(response) if response.is_timeout() => {
+                all[owner].reloaded = Err(format!("the reload of {core} timed out"))
+            }
+            Ok(response) => drop(
+                all[owner]
+                    .failed
+                    .insert(core, response.root_cause().unwrap_or(error)),
+            ),
+            Err(unanswered) => all[owner].reloaded = Err(unanswered.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Reloads a collection through the first node that takes the request.
+async fn reload_collection<N: Nodes>(
+    solr: &N,
+    nodes: &[&N::Url],
+    collection: &Collection,
+    is_slow: &Cell<bool>,
+) -> Result<Reloaded, String> {
+    let began = solr.now();
+    let mut last_error = String::new();
+    let reload = [("action", "RELOAD"), ("name", &collection.name)];
+    for node in nodes {
+        if !is_slow.get() && collection.replicas.len() <= SYNCHRONOUS_REPLICAS_MAX {
+            match solr
+                .get(node, COLLECTIONS, &reload, SYNCHRONOUS_MAX.min(solr.timeout()))
+                .await
+            {
+                Ok(response) if !response.is_timeout() => {
+                    return response.reloaded().map_err(|why| format!("{node} {why}"));
+                }
+                Err(Unanswered::Failed(why)) => {
+                    last_error = why;
+                    continue;
+                }
+                Ok(_) | Err(Unanswered::Late(_)) => is_slow.set(true),
+            }
+        }
+        let id = format!("treekeeper-{}", solr.unique_id());
+        let submission = [reload[0], reload[1], ("async", &id)];
+        match solr.get(node, COLLECTIONS, &submission, REQUEST_MAX).await {
+            Ok(response) => {
+                response.body().map_err(|why| format!("{node} {why}"))?;
+                return await_request(solr, nodes, (&collection.name, &id), began).await;
+            }
+            Err(unanswered) => last_error = unanswered.into(),
+        }
+    }
+    Err(last_error)
+}
+
+/// Waits for an asynchronous request, whose state every node knows.
+async fn await_request<N: Nodes>(
+    solr: &N,
+    nodes: &[&N::Url],
+    (name, id): (&str, &str),
+    began: Duration,
+) -> Result<Reloaded, String> {
+    let mut failures = 0;
+    while solr.now().saturating_sub(began) < solr.timeout() {
+        solr.sleep(POLL).await;
+        let node = nodes[failures % nodes.len()];
+        let about = |action| [("action", action), ("requestid", id)];
+        let response = solr
+            .get(node, COLLECTIONS, &about("REQUESTSTATUS"), REQUEST_MAX)
+            .await;
+        let of_node = |why| format!("{node} {why}");
+        match response
+            .map_err(String::from)
+            .and_then(|it| it.request().map_err(of_node))
+        {
+            Ok(Request::Running) => {}
+            Ok(Request::Ended(reloaded)) => {
+                // Solr keeps the result in ZooKeeper until it is deleted, or until 10,000 newer ones replace it.
+                let _ = solr
+                    .get(node, COLLECTIONS, &about("DELETESTATUS"), REQUEST_MAX)
+                    .await;
+                return reloaded.map_err(of_node);
+            }
+            Err(why) if failures >= nodes.len() => return Err(why),
+            Err(_) => failures += 1,
+        }
+    }
+    let (name, seconds) = (printable(name), solr.timeout().as_secs());
+    Err(format!("the reload of {name} did not end within {seconds} s"))
+}
+
+impl From<Unanswered> for String {
+    fn from((Unanswered::Late(why) | Unanswered::Failed(why)): Unanswered) -> String {
+        why
+    }
+}

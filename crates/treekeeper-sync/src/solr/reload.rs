@@ -1,0 +1,151 @@
+//! The owed reloads: finds the collections, reloads them, and determines the result for each configset.
+
+use std::collections::BTreeMap;
+
+use super::api::{self, Nodes};
+use super::cloud::SolrCloud;
+use super::judge::Evidence;
+use crate::model::follow_up::{Reload, StepResult};
+use crate::model::{ZnodePath, printable};
+
+/// The configsets of one cluster, in ZooKeeper or in the simulator.
+#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
+pub trait Configsets {
+    /// Reads the SolrCloud of each configset that still exists; the error is safe to print.
+    async fn clouds(&self, reloads: &[&Reload]) -> Result<BTreeMap<ZnodePath, SolrCloud>, String>;
+    /// Masks the secrets in Solr's errors: a parser's message can quote a file of the configset.
+    async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>);
+    /// Returns whether a commit that passes in this cluster is promoted.
+    fn are_promoted(&self) -> bool;
+
+    /// Shows that the reload of this many collections begins.
+    fn begin_progress(&self, _collections: usize) {}
+    /// Shows that the reload of one collection has ended.
+    fn advance_progress(&self) {}
+}
+
+/// The results of one attempt at the owed reloads.
+#[derive(Debug, Default)]
+pub struct ReloadResults {
+    /// Each reload, with the progress that it has made.
+    pub results: Vec<(Reload, StepResult)>,
+    /// The collections that have loaded.
+    pub reloaded: Vec<String>,
+    /// Whether a collection that was broken before has loaded.
+    pub is_fix: bool,
+    /// Safe to print.
+    pub warnings: Vec<String>,
+}
+
+/// Runs the owed reloads. `solr` is `None` if no nodes are configured, which leaves the reloads owed.
+pub async fn reload(
+    solr: Option<&impl Nodes>,
+    configsets: &impl Configsets,
+    reloads: &[&Reload],
+) -> ReloadResults {
+    let attempted = match solr {
+        _ if reloads.is_empty() => Ok(ReloadResults::default()),
+        Some(solr) => attempt(solr, configsets, reloads).await,
+        None => Err("the machine configuration has no [solr]".to_owned()),
+    };
+    attempted.unwrap_or_else(|why| {
+        let owed = |reload: &&Reload| ((*reload).clone(), StepResult::NoVerdict(why.clone()));
+        ReloadResults {
+            results: reloads.iter().map(owed).collect(),
+            ..ReloadResults::default()
+        }
+    })
+}
+
+async fn attempt(
+    solr: &impl Nodes,
+    configsets: &impl Configsets,
+    reloads: &[&Reload],
+) -> Result<ReloadResults, String> {
+    // Collections that an earlier attempt has reloaded are left alone.
+    let clouds = configsets.clouds(reloads).await?;
+    let mut owners = Vec::new();
+    let mut collections = Vec::new();
+    for reload in reloads {
+        let users = clouds.get(&reload.configset).into_iter();
+        for user in users.flat_map(|cloud| cloud.users(&reload.configset)) {
+            if !reload.done.contains(&user.name) {
+                owners.push(&reload.configset);
+                collections.push((user, &reload.failed_before));
+            }
+        }
+    }
+
+    let (mut evidence, silent) = if collections.is_empty() {
+        Default::default()
+    } else {
+        configsets.begin_progress(collections.len());
+        api::reload_all(solr, &collections, || configsets.advance_progress()).await?
+    };
+    for (evidence, configset) in evidence.iter_mut().zip(&owners) {
+        if evidence.has_messages() {
+            configsets.mask(configset, evidence).await;
+        }
+    }
+
+    let unasked = silent
+        .iter()
+        .map(|why| format!("a Solr node was not checked: {why}"));
+    let mut round = ReloadResults {
+        warnings: unasked.collect(),
+        ..ReloadResults::default()
+    };
+    for reload in reloads {
+        let own = evidence
+            .iter()
+            .zip(&owners)
+            .filter(|(_, owner)| ***owner == reload.configset);
+        let own: Vec<&Evidence<'_>> = own.map(|(evidence, _)| evidence).collect();
+        let unknown = clouds
+            .get(&reload.configset)
+            .and_then(|cloud| cloud.unknown.first());
+        let (step, result) = match judge(reload, &own, unknown, &mut round) {
+            // The commit is not to blame, but nothing shows that the next stage could load it.
+            (step, StepResult::BrokenBefore(why)) if step.done.is_empty() && configsets.are_promoted() => {
+                (step, StepResult::NoVerdict(why))
+            }
+            judged => judged,
+        };
+        let has_loaded =
+            |it: &&Evidence<'_>| step.done.contains(&it.collection.name) && (reload.was_down || it.is_fix());
+        round.is_fix |= own.iter().any(has_loaded);
+        round.results.push((step, result));
+    }
+    Ok(round)
+}
+
+/// Returns the reload updated with the collections that have loaded, and the worst result of any collection.
+fn judge(
+    reload: &Reload,
+    all: &[&Evidence<'_>],
+    unknown: Option<&ZnodePath>,
+    round: &mut ReloadResults,
+) -> (Reload, StepResult) {
+    let (mut reload, mut results) = (reload.clone(), Vec::new());
+    for evidence in all {
+        let (judgement, name) = (evidence.judge(), &evidence.collection.name);
+        round.warnings.extend(judgement.warnings);
+        match &judgement.result {
+            Some(StepResult::Done) => {
+                reload.done.insert(name.clone());
+                round.reloaded.push(name.clone());
+            }
+            Some(StepResult::BrokenBefore(why)) => round.warnings.push(why.clone()),
+            _ => {}
+        }
+        results.extend(judgement.result);
+    }
+    if !all.is_empty() && results.is_empty() && reload.done.is_empty() {
+        results.push(StepResult::NoVerdict("no replica is on a live node".to_owned()));
+    }
+    results.extend(unknown.map(|path| {
+        let path = printable(path.as_str());
+        StepResult::NoVerdict(format!("{path} cannot be read, and may name another collection"))
+    }));
+    (reload, results.into_iter().max().unwrap_or(StepResult::Done))
+}

@@ -19,3 +19,4 @@ pub mod notification;
 pub mod observation;
 pub mod promotion;
 pub mod report;
+pub mod znode_path;

@@ -2,13 +2,15 @@
 
 use std::fmt::Write;
 
+use treekeeper_core::code::Code;
 use treekeeper_core::gate::Blocker;
+use treekeeper_core::model::remedy::Retry;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::operation::{Failure, Outcome, Receipt};
 use treekeeper_core::plan::{self, DisplayOptions, Secrets};
 use treekeeper_core::report::remedies::{Command, sentence, sentences};
 
-use crate::checker::Ending;
+use crate::checker::{Cause, Ending};
 use crate::world::World;
 
 /// Returns the ending of a receipt, and appends all of its text.
@@ -71,6 +73,23 @@ pub fn describe(receipt: &Receipt, text: &mut String) -> Ending {
         text.push_str(&out);
     }
     ending
+}
+
+/// Returns the cause of a failure, if the checker has a rule for it.
+pub fn cause(receipt: &Receipt) -> Option<Cause> {
+    let (Outcome::Failed(failure) | Outcome::Unknown(failure)) = &receipt.outcome else {
+        return None;
+    };
+    let advises = |retry: Retry| failure.remedies.contains(&retry.into());
+    match failure.code? {
+        Code::DEADLINE => Some(Cause::Deadline),
+        Code::PLAN_STALE if advises(Retry::AfterStoppingOtherWriter) => Some(Cause::Conflicts),
+        Code::SESSION_LOST if advises(Retry::AtOnce) => Some(Cause::BeforeWriting),
+        Code::INTERRUPTED | Code::DENIED | Code::LOCK_LOST if receipt.applied_part.is_none() => {
+            Some(Cause::BeforeWriting)
+        }
+        _ => None,
+    }
 }
 
 /// Counts an ending.

@@ -24,6 +24,7 @@ pub mod repository;
 pub mod sabotage;
 mod saboteur;
 pub mod scenario;
+mod solr;
 mod time;
 mod translate;
 pub mod watch_model;

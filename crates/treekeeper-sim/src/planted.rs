@@ -24,6 +24,12 @@ pub struct Planted {
 /// The property that has it.
 pub const VALUE: &str = "value";
 
+/// The one file of Solr's configset.
+pub const SOLR_FILE: &str = "/app/configs/shop/schema";
+
+/// The data of a damaged record.
+pub const DAMAGED: &[u8] = b"damaged";
+
 const HARMS: [Harm; 3] = [Harm::Unhealthy, Harm::Flapping, Harm::Refused];
 
 impl Planted {

@@ -7,6 +7,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use crate::planted::DAMAGED;
 use memkeeper::database::Write;
 use treekeeper_core::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
 use treekeeper_core::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
@@ -151,6 +152,10 @@ pub enum Bug {
     SoakSkipped,
     /// An approval admits the newest commit that has passed, whichever was reviewed.
     ApprovesNewest,
+    /// A reload without a verdict is no longer owed.
+    ReloadForgotten,
+    /// A damaged record is taken for an absent one.
+    UnreadableIsEmpty,
 }
 
 impl Bug {
@@ -249,6 +254,13 @@ impl Tampering {
             }
             (Some(Bug::StagesBypassed), ZkReply::Found(found)) if ask.subject().1 == LEDGER_PATH => {
                 ZkReply::Found(found.into_iter().map(|found| hidden(found, "stage")).collect())
+            }
+            (Some(Bug::UnreadableIsEmpty), ZkReply::Found(found)) => {
+                let emptied = |found| match found {
+                    Found::Data(data, _) if &data[..] == DAMAGED => Found::Absent,
+                    found => found,
+                };
+                ZkReply::Found(found.into_iter().map(emptied).collect())
             }
             // The newest candidate sees no other.
             (Some(Bug::TwoLeaders), ZkReply::Found(found)) if ask.subject().1 == LEADER_PATH => {

@@ -20,6 +20,5 @@ pub mod repository;
 pub mod service;
 pub mod session;
 pub mod settings;
-pub mod znode_path;
 
 pub use problem::{Kind, Problem};

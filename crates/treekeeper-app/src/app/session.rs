@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::operation::Failure;
 
 use super::problem::Problem;
-use crate::engine::CANCEL_GRACE;
 use crate::zk::{Session, SessionOptions};
 
 /// The maximum number of concurrent sessions. A server accepts 60 from one address by default.

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::exchange::LastReading;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
@@ -28,9 +29,6 @@ use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::progress::Amount;
 use crate::solr::{Solr, read_collections};
 use crate::zk::{self, ExpectedChildren, ZkError};
-
-/// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
-pub const CANCEL_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs a job to completion on the session of `link`.
 ///

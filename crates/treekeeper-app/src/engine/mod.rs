@@ -43,7 +43,7 @@ pub use branch::{branch, branch_at};
 pub use commit_cache::CommitCache;
 pub use connection::{Connection, ConnectionOptions};
 pub use decrypt::{Decrypter, Decrypters};
-pub use drive::{CANCEL_GRACE, drive};
+pub use drive::drive;
 pub use file_values::with_file_values;
 pub use git_failure::failure;
 pub use intervene::{intervene, intervene_on};

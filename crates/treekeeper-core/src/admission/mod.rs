@@ -3,6 +3,7 @@
 //! [`decide`] reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
 //! that need the commit's files or the lock are in `gate`, and the operation checks the gates of this module with them.
 
+mod options;
 mod request;
 mod rules;
 mod target;
@@ -23,6 +24,7 @@ use crate::operation::{HeldDrift, Mode};
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
 use crate::report::problem::Problem;
 
+pub use options::sync_request;
 pub use request::{SyncRequest, Trigger};
 pub use rules::ServiceRules;
 pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving};

@@ -7,6 +7,9 @@ use crate::operation::{Failure, Timestamp};
 use crate::reconciler::Moment;
 use crate::report::problem::Problem;
 
+/// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
+pub const CANCEL_GRACE: Duration = Duration::from_secs(10);
+
 /// The runtime of a real process, or of one in the simulator.
 ///
 /// The provided methods box the work that they wrap, since each layer of wrapping would otherwise double its size.
@@ -72,6 +75,22 @@ pub trait Runtime: Clone {
             };
             first(async { Some(work.await) }, ended).await
         }
+    }
+
+    /// Awaits a write, for at most [`CANCEL_GRACE`] after the token is cancelled. Its outcome is then unknown.
+    fn with_cancel_grace<T>(
+        &self,
+        token: &Self::Cancel,
+        write: impl Future<Output = Result<T, Problem>>,
+    ) -> impl Future<Output = Result<T, Problem>> {
+        let given_up = async move {
+            self.cancelled(token).await;
+            self.sleep(CANCEL_GRACE).await;
+            Err(Problem::unknown(
+                "interrupted; it is unknown whether the change was written",
+            ))
+        };
+        first(Box::pin(write), given_up)
     }
 
     /// Awaits `work`, which fails as interrupted if the token is cancelled first.

@@ -15,7 +15,7 @@ use crate::intervention;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{Owed, Step, StepResult};
 use crate::model::{OnDrift, Revision, ZnodePath};
-use crate::operation::{Event, Receipt};
+use crate::operation::{Event, Receipt, Restore};
 use crate::plan::DriftFingerprint;
 use crate::promotion::{Facts, Member};
 use crate::report::conclusion::Conclusion;
@@ -115,7 +115,7 @@ pub trait Service: Clone {
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;
 }
 
-/// An operation on the tree of a commit.
+/// An operation on the managed tree.
 pub enum Task<'a> {
     /// A sync, a rollback or a plan.
     Sync(&'a SyncRequest, &'a Clearance),
@@ -123,6 +123,8 @@ pub enum Task<'a> {
     Compare(&'a Compared, Option<ZnodePath>),
     /// A heal of exactly these changes.
     Heal(&'a Compared, BTreeSet<DriftFingerprint>),
+    /// The restore of znodes from a backup.
+    Restore(Restore),
 }
 
 /// The context of a running request: its connection, its progress channel and its cancellation token.

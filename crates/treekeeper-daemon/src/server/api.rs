@@ -19,12 +19,12 @@ use treekeeper_core::operation::Failure;
 use treekeeper_core::plan::Style;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::Reply;
+use treekeeper_core::znode_path::live_path;
 
 use super::form::fields;
 use super::gate::Caller;
 use super::{RequestContext, answer};
 use crate::app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
-use crate::app::znode_path::live_path;
 use crate::app::{Kind, Problem};
 
 /// The maximum size of a response.

@@ -49,7 +49,7 @@ pub(super) fn context(scene: &Rc<Scene>) -> Context {
         },
         before_sync: Vec::new(),
         follow_ups: FollowUpRules {
-            reloads_solr: false,
+            reloads_solr: setting.reloads,
             hooks: Vec::from_iter(setting.reloads.then(reload)),
         },
         acl: Arc::new(setting.data.has_acl_rules.then(acl_policy).unwrap_or_default()),
@@ -71,7 +71,7 @@ pub(super) fn context(scene: &Rc<Scene>) -> Context {
 
 fn reload() -> Hook {
     Hook {
-        paths: Glob::parse("/app/**").into_iter().collect(),
+        paths: Glob::parse("/app/*").into_iter().collect(),
         run: vec!["reload".to_owned()],
         timeout: Duration::MAX,
     }

@@ -31,13 +31,14 @@ pub use fighter::fighter;
 pub use host::host;
 pub use legacy::{kazoo, zktools};
 pub use operator::{act, operator, resume, unpin};
-pub use replica::{ClusterSettings, Daemons, Fleet, Service, replica};
+pub use replica::{ClusterSettings, Daemons, Fleet, Service, backups, replica};
 pub use restorer::{restore_a_held_lock, restorer};
 pub use treekeeper::{Ask, clean, treekeeper};
 
 use crate::checker::{DataRules, Who};
 use crate::repository::Repository;
 use crate::sabotage::Bug;
+use crate::solr::Solr;
 use crate::time::{MILLISECOND, Micros};
 use crate::world::{ClientId, Outcome, World};
 
@@ -53,12 +54,14 @@ pub struct Scene {
     pub is_unprotected: Cell<bool>,
     pub daemons: Rc<Daemons>,
     pub setting: Setting,
+    pub solr: Rc<Solr>,
 }
 
 impl Scene {
     /// Returns the scene of a cluster at the start of a run.
     pub fn new(world: World, repository: Repository, daemons: Rc<Daemons>, setting: Setting) -> Rc<Scene> {
         Rc::new(Scene {
+            solr: Rc::new(Solr::new(world.clone())),
             world,
             repository,
             is_calm: Cell::new(false),
@@ -118,7 +121,7 @@ pub struct Setting {
     pub downtime_max: Micros,
     /// What belongs to applications, and how much room backups have.
     pub data: DataRules,
-    /// Whether the application must reload after every write below `/app`.
+    /// Whether Solr is reloaded, and a required command follows every other write below `/app`.
     pub reloads: bool,
     /// The deliberate bug.
     pub bug: Option<Bug>,

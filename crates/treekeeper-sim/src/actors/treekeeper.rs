@@ -342,6 +342,7 @@ pub fn drive<'a>(
         access: access(scene, checker::Who::Treekeeper(number), ask.is_faulty),
         lock,
         lock_wait: ask.lock_wait,
+        solr: Rc::clone(&scene.solr),
         source: Source {
             repository: scene.repository.clone(),
             mirror,
@@ -388,7 +389,24 @@ fn edit(scene: &Rc<Scene>, lock: LockStyle) -> (Operation, checker::Operation) {
     } else {
         imported(&base, world.below(100))
     };
-    let is_dry = world.below(8) == 0;
+    let mode = if world.below(8) == 0 {
+        Mode::DryRun
+    } else {
+        Mode::Apply
+    };
+    begin_edit(scene, lock, base, edit, mode)
+}
+
+/// Returns an edit that has not begun, and registers it with the checker.
+pub fn begin_edit(
+    scene: &Rc<Scene>,
+    lock: LockStyle,
+    base: ZnodePath,
+    edit: Edit,
+    mode: Mode,
+) -> (Operation, checker::Operation) {
+    let world = &scene.world;
+    let is_dry = mode != Mode::Apply;
     let permit = Permit {
         is_edit: true,
         locks: locks(lock),

@@ -102,9 +102,9 @@ impl Checker {
     }
 
     /// I13: an operation says so if it has overwritten anything without a backup.
-    pub(super) fn judge_unsaved(&mut self, operation: Operation, text: &str) {
+    pub(super) fn judge_unsaved(&mut self, operation: Operation, is_reported: bool, text: &str) {
         let record = &self.records[operation.0];
-        if record.is_unsaved && !text.contains("no backup of") {
+        if record.is_unsaved && !is_reported {
             self.blame(
                 "I13",
                 format!("operation {} lost data and says: {text}", operation.0),

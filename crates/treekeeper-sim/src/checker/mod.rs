@@ -40,7 +40,7 @@ pub use past::Past;
 pub use promotion::{Promotion, StageRules};
 pub use record::Permit;
 use record::Record;
-pub use reported::{Ended, Ending};
+pub use reported::{Cause, Ended, Ending};
 pub use rollout::{Deploy, Limits};
 
 /// The node that holds the version of all hosts.

@@ -1,4 +1,4 @@
-//! Checks a fleet against P1 to P11 of docs/internals/testing.md.
+//! Checks a fleet against P1 to P13 of docs/internals/testing.md.
 //!
 //! It judges by what is in the znodes and for how long. No verdict of the product permits anything here: one
 //! that has failed only demands a notification.
@@ -7,17 +7,18 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use memkeeper::database::Transaction;
+use memkeeper::database::{Applied, Transaction};
 use serde_json::Value;
 
 use super::mirror::{Mirror, path_of};
 use super::{Checker, HOSTS, STATE, Who};
 use crate::commit::root_of;
-use crate::planted::{Harm, Planted};
+use crate::planted::{DAMAGED, Harm, Planted, SOLR_FILE};
 use crate::repository::Repository;
 use crate::time::{MILLISECOND, Micros};
 
 const LEDGER: &str = "/treekeeper/promotion";
+const PAUSES: &str = "/treekeeper/pauses";
 
 /// Without faults, every daemon acts on a stop or a push within this time.
 const REACTION_MAX: Micros = 400 * MILLISECOND;
@@ -59,6 +60,16 @@ pub struct Promotion {
     notified: BTreeSet<(usize, String)>,
     /// By cluster: the times of its health checks, for the application that fails every fourth.
     checks: BTreeMap<usize, BTreeSet<String>>,
+    /// Whether the clusters are configured to reload Solr.
+    has_reloads: bool,
+    /// The clusters in which an operation has written Solr's file since Solr last loaded it.
+    unloaded: BTreeSet<usize>,
+    /// The commits that have arrived in each cluster.
+    completed: BTreeSet<(usize, String)>,
+    /// Those that arrived with a file that Solr has not loaded since.
+    unproven: BTreeSet<(usize, String)>,
+    /// By cluster: since when its pauses are damaged.
+    damaged: BTreeMap<usize, Micros>,
 }
 
 /// An invariant, and how it was violated.
@@ -83,7 +94,17 @@ impl Promotion {
             failed: BTreeSet::new(),
             notified: BTreeSet::new(),
             checks: BTreeMap::new(),
+            has_reloads: false,
+            unloaded: BTreeSet::new(),
+            completed: BTreeSet::new(),
+            unproven: BTreeSet::new(),
+            damaged: BTreeMap::new(),
         }
+    }
+
+    /// Sets whether the clusters are configured to reload Solr.
+    pub fn with_reloads(self, has_reloads: bool) -> Promotion {
+        Promotion { has_reloads, ..self }
     }
 
     /// Notes that the operator approves a commit.
@@ -192,7 +213,7 @@ impl Promotion {
         }
     }
 
-    /// P5 to P8, P10, P11: a commit that is new to a cluster was approved and has soaked, and nothing holds it back.
+    /// P5 to P8, P10, P11, P13: a commit that is new to a cluster was approved and has soaked, and nothing holds it back.
     fn judge_deployment(&mut self, cluster: usize, commit: &str, now: Micros) -> Judged {
         let deployed = self.deployments.entry(cluster).or_default();
         let is_known = deployed.iter().any(|(it, _)| it == commit);
@@ -230,6 +251,15 @@ impl Promotion {
             .is_some_and(is_late)
         {
             Err(("P11", format!("{what}, which the operator has rejected")))
+        } else if self
+            .damaged
+            .iter()
+            .any(|(other, since)| *other != cluster && is_late(since))
+        {
+            Err((
+                "P13",
+                format!("{what} while the pauses of another cluster are damaged"),
+            ))
         } else {
             Ok(())
         }
@@ -254,6 +284,40 @@ impl Promotion {
         }
     }
 
+    /// Notes that an operation has written Solr's file, and the new commit that it completes with an unloaded file.
+    fn note_solr_file(&mut self, cluster: usize, mirror: &Mirror, transaction: &Transaction) {
+        let writes = |path| {
+            transaction
+                .changes
+                .iter()
+                .any(|change| path_of(change) == path && !matches!(change, Applied::AclSet(_)))
+        };
+        if writes(SOLR_FILE) {
+            self.unloaded.insert(cluster);
+        }
+
+        let commit = mirror.property(STATE, "commit").and_then(Value::as_str);
+        if let Some(commit) = commit
+            && self.completed.insert((cluster, commit.to_owned()))
+            && self.unloaded.contains(&cluster)
+        {
+            self.unproven.insert((cluster, commit.to_owned()));
+        }
+    }
+
+    /// P12: no commit passes before Solr has loaded its file.
+    fn judge_passes(&self, cluster: usize, verdicts: &[Value]) -> Judged {
+        let passed = verdicts.iter().filter(|verdict| verdict["state"] == "passed");
+        let mut passed = passed.filter_map(|verdict| verdict["commit"].as_str());
+        match passed.find(|commit| self.unproven.contains(&(cluster, (*commit).to_owned()))) {
+            Some(commit) => Err((
+                "P12",
+                format!("{commit} passes in cluster {cluster} without a reload"),
+            )),
+            None => Ok(()),
+        }
+    }
+
     fn note_stop(&mut self, cluster: usize, is_stopped: bool, now: Micros) {
         let current = self.deployments.get(&cluster).and_then(|it| it.last());
         let required = self.stages[self.stage_of(cluster)].required;
@@ -273,11 +337,17 @@ impl Promotion {
         let (mirror, now) = (&checker.mirror, checker.now);
         let who = checker.sessions.get(&transaction.session.0).map(|(who, _)| *who);
         let text = |key| mirror.property(STATE, key).and_then(Value::as_str);
+        if self.has_reloads && matches!(who, Some(Who::Treekeeper(_))) {
+            self.note_solr_file(cluster, mirror, transaction);
+        }
         for path in transaction.changes.iter().map(path_of) {
             match (path, who) {
+                (PAUSES, _) if checker.has_damaged_pauses() => drop(self.damaged.insert(cluster, now)),
+                (PAUSES, _) => drop(self.damaged.remove(&cluster)),
                 (HOSTS, _) => self.note_stop(cluster, checker.is_stopped(), now),
                 (LEDGER, _) => {
                     let verdicts = mirror.property(LEDGER, "verdicts").and_then(Value::as_array);
+                    self.judge_passes(cluster, verdicts.map_or(&[], Vec::as_slice))?;
                     let times = verdicts
                         .into_iter()
                         .flatten()
@@ -300,7 +370,9 @@ impl Promotion {
                     if let Some(commit) = text("to").or(text("commit")) {
                         self.judge_deployment(cluster, commit, now)?;
                     }
-                    if checker.records[operation.0].permit.any_history && text("to").is_none() {
+                    // An operator's rollback prunes top-level znodes only on request.
+                    let permit = &checker.records[operation.0].permit;
+                    if permit.any_history && permit.prune_roots && text("to").is_none() {
                         self.judge_rollback(cluster, mirror)?;
                     }
                 }
@@ -356,6 +428,39 @@ impl Checker {
         self.mirror
             .property(HOSTS, "version")
             .is_some_and(|it| it == commit)
+    }
+
+    /// Returns whether the cluster is pinned.
+    pub fn has_pin(&self) -> bool {
+        self.mirror
+            .property(STATE, "pinned")
+            .is_some_and(|pin| !pin.is_null())
+    }
+
+    /// Returns whether the cluster's pauses are damaged.
+    pub fn has_damaged_pauses(&self) -> bool {
+        self.mirror
+            .nodes
+            .get(PAUSES)
+            .is_some_and(|node| &node.data[..] == DAMAGED)
+    }
+
+    /// Notes that Solr has loaded its file as it is now.
+    pub fn solr_loaded(&self) {
+        if let Some((promotion, cluster)) = &self.promotion {
+            let mut promotion = promotion.borrow_mut();
+            promotion.unloaded.remove(cluster);
+            promotion.unproven.retain(|(other, _)| other != cluster);
+        }
+    }
+
+    /// P12: Solr has loaded the last write of its file.
+    pub fn judge_reloads(&mut self) {
+        if let Some((promotion, cluster)) = self.promotion.clone()
+            && promotion.borrow().unloaded.contains(&cluster)
+        {
+            self.blame("P12", format!("the Solr of cluster {cluster} was not reloaded"));
+        }
     }
 
     /// P3: every failure in this cluster was notified.

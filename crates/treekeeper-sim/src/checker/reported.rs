@@ -23,6 +23,17 @@ pub enum Ending {
     Unknown,
 }
 
+/// The cause that an operation gives for its failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// A request has timed out.
+    Deadline,
+    /// Other clients kept changing the tree.
+    Conflicts,
+    /// It was cut off before its first write.
+    BeforeWriting,
+}
+
 /// What an operation reports at its end.
 #[derive(Clone, Debug)]
 pub struct Ended {
@@ -36,7 +47,13 @@ pub struct Ended {
     pub lock_wait: Micros,
     /// Its request timeout.
     pub request_timeout: Micros,
-    /// All text meant for people.
+    /// The cause of a failure, where a rule depends on it.
+    pub cause: Option<Cause>,
+    /// How many of how many batches it says it has applied before it ended early.
+    pub applied_part: Option<(usize, usize)>,
+    /// Whether it says that it has overwritten data without a backup.
+    pub is_unsaved: bool,
+    /// All text meant for people. It is only searched for secrets.
     pub text: String,
 }
 
@@ -68,8 +85,8 @@ impl Checker {
         } else {
             SYNC_MAX + reported.lock_wait
         };
-        let gave_up = text.contains("did not answer within the limit") && spent < reported.request_timeout;
-        let is_overtaken = text.contains("plans hit a conflict") && overtaken < 5;
+        let gave_up = reported.cause == Some(Cause::Deadline) && spent < reported.request_timeout;
+        let is_overtaken = reported.cause == Some(Cause::Conflicts) && overtaken < 5;
         let faults = [
             (text.contains(CANARY), "I11", "showed a secret"),
             (
@@ -109,11 +126,11 @@ impl Checker {
                 format!("operation {number} {what}; it ends {ending:?} after {ms} ms: {text}"),
             );
         }
-        self.judge_unsaved(operation, text);
+        self.judge_unsaved(operation, reported.is_unsaved, text);
         // What it heard before a restore was true then.
         let is_unfinished = matches!(reported.ending, Ending::Failed | Ending::Refused | Ending::Stale);
         if !is_edit && !is_restored && is_unfinished {
-            self.judge_landed(operation, step, writes, text);
+            self.judge_landed(operation, step, writes, reported);
         }
     }
 
@@ -123,23 +140,15 @@ impl Checker {
         operation: Operation,
         step: Option<(usize, usize)>,
         writes: usize,
-        text: &str,
+        reported: &Ended,
     ) {
-        // The reason of a stop can quote the outcome of an earlier sync.
-        let is_own = |line: &&str| !line.starts_with("refused: the cluster is stopped by ");
-        let text = text.lines().filter(is_own).collect::<Vec<_>>().join("\n");
-        let words = step.map(|(step, steps)| format!("{step} of {steps} batches were applied"));
-        let is_reported = match &words {
-            Some(words) => text.contains(words),
-            // Another sync may have taken over without this one noticing.
-            None => self.records[operation.0].is_superseded || !text.contains("batches were applied"),
-        };
-        let claims_nothing =
-            text.contains("nothing was written") || text.contains("before anything was written");
-        if !is_reported || (claims_nothing && writes > 0) {
+        // Another sync may have taken over without this one noticing.
+        let is_superseded = step.is_none() && self.records[operation.0].is_superseded;
+        let is_reported = reported.applied_part == step || is_superseded;
+        if !is_reported || (reported.cause == Some(Cause::BeforeWriting) && writes > 0) {
             let what = format!(
-                "sync {} left {words:?} in {writes} transactions and says: {text}",
-                operation.0
+                "sync {} left {step:?} batches in {writes} transactions and says: {}",
+                operation.0, reported.text
             );
             self.blame("I5", what);
         }

@@ -1,6 +1,7 @@
 //! One process: an operation or intervention from its first request to its end, as the engine drives it.
 
 use std::fmt::Write;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use treekeeper_core::operation::{
     Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
+use treekeeper_core::solr::failed_before;
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
@@ -28,6 +30,7 @@ use crate::git::{self, Source};
 use crate::process::{Access, Session, SessionError};
 use crate::sabotage::Bug;
 use crate::saboteur::Saboteur;
+use crate::solr::Solr;
 use crate::time::{MILLISECOND, Micros};
 use crate::world::{Sent, World};
 
@@ -38,6 +41,7 @@ pub struct Drive<'a> {
     /// The lock timeout.
     pub lock_wait: Micros,
     pub source: Source<'a>,
+    pub solr: Rc<Solr>,
 }
 
 /// How a process ended.
@@ -132,6 +136,9 @@ pub async fn run_on(
         has_faults: faults > 0 || !is_reached || !is_connected,
         lock_wait,
         request_timeout,
+        cause: ending::cause(&receipt),
+        applied_part: receipt.applied_part,
+        is_unsaved: receipt.backup.as_ref().is_some_and(|backup| backup.not_saved > 0),
         text: text.clone(),
     };
     world.trace(|| format!("operation {} ends {ending:?}: {}", number.0, text.trim_end()));
@@ -211,9 +218,8 @@ impl Driver<'_> {
             }
             Request::Survey(_) => Answer::Surveyed(Box::new(survey())),
             Request::ReadAcls(paths) => Answer::Acls(session.read_acls(&paths).await?),
-            Request::ReadCollections(_) | Request::ListFailedCores => {
-                unreachable!("no simulated commit has a configset")
-            }
+            Request::ReadCollections(_) => Answer::Observed(Box::new(self.drive.solr.znodes())),
+            Request::ListFailedCores => Answer::FailedCores(failed_before(&*self.drive.solr).await),
             Request::Approve(_) => Answer::Done,
             Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),
@@ -367,11 +373,7 @@ async fn read_store(session: &Session, paths: Vec<ZnodePath>) -> Result<Store, S
         Ok(Response::Children(names)) => Store::of_names(Some(&names)),
         _ => Store::default(),
     };
-    let acl = |path| {
-        found
-            .find(path)
-            .map(|id| (Acl::default(), found.content(id).czxid))
-    };
+    let acl = |path| found.find(path).map(|id| (Acl::open(), found.content(id).czxid));
     Ok(Store {
         acls: paths.iter().map(acl).collect(),
         has_own_root: found.find(&own).is_some(),

@@ -9,11 +9,11 @@ use serde_json::Value;
 use crate::actors::{Fleet, Scene, Setting};
 use crate::commit::{Commit, FileModel, Properties, READER, READERS};
 use crate::generate;
-use crate::planted::{Harm, Planted, VALUE};
+use crate::planted::{Harm, Planted, SOLR_FILE, VALUE};
 use crate::random::Random;
 
 /// The znodes that every commit defines below `/app`.
-pub(super) const PATHS: [&str; 3] = ["/app/a", "/app/b", "/app/c"];
+pub(super) const PATHS: [&str; 3] = ["/app/a", "/app/b", SOLR_FILE];
 
 /// Returns the first commit.
 pub(super) fn first(random: &mut Random, setting: &Setting) -> Commit {
@@ -22,7 +22,10 @@ pub(super) fn first(random: &mut Random, setting: &Setting) -> Commit {
         name: "app.zk".to_owned(),
         nodes: nodes
             .into_iter()
-            .chain([("/app".to_owned(), Properties::new())])
+            .chain(
+                ["/app", "/app/configs", "/app/configs/shop"]
+                    .map(|path| (path.to_owned(), Properties::new())),
+            )
             .collect(),
     };
     generate::finished(random, None, vec![file])

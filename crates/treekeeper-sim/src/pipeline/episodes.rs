@@ -2,12 +2,14 @@
 
 use std::rc::Rc;
 
+use memkeeper::database::CreateMode;
 use treekeeper_core::intervention::Command;
+use treekeeper_core::model::pauses::{PAUSES_PATH, Pauses};
 
 use super::{author, operator};
-use crate::actors::{self, Fleet};
+use crate::actors::{self, Fleet, Plain};
 use crate::checker::{Checker, Who};
-use crate::planted::Harm;
+use crate::planted::{DAMAGED, Harm};
 use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, Micros, SECOND};
 
@@ -26,9 +28,11 @@ enum Episode {
     Stopped,
     /// A bad value, and then an outage of its cluster with a restart.
     BadAndDown,
+    /// A good commit while the pauses of one cluster are damaged.
+    Unreadable,
 }
 
-const EPISODES: [Episode; 8] = [
+const EPISODES: [Episode; 9] = [
     Episode::Good,
     Episode::Broken,
     Episode::BadAndQuiet,
@@ -37,6 +41,7 @@ const EPISODES: [Episode; 8] = [
     Episode::FixedByHand,
     Episode::Stopped,
     Episode::BadAndDown,
+    Episode::Unreadable,
 ];
 
 /// Returns whether a bug shows only in a run without faults.
@@ -49,6 +54,7 @@ fn needed_by(bug: Option<Bug>) -> Option<Episode> {
     match bug? {
         Bug::StopUnnoticed => Some(Episode::Stopped),
         Bug::RevertUnnoticed => Some(Episode::Reverted),
+        Bug::UnreadableIsEmpty => Some(Episode::Unreadable),
         _ => None,
     }
 }
@@ -64,6 +70,7 @@ pub(super) async fn play(fleet: Rc<Fleet>, has_faults: bool) {
         match episode {
             Episode::Good => drop(author::push_good(scene)),
             Episode::Broken => author::push_broken(scene),
+            Episode::Unreadable => push_past_damaged_pauses(&fleet).await,
             Episode::Flapping => {
                 author::push_bad(&fleet, Harm::Flapping);
                 pause(6 * SECOND).await;
@@ -113,6 +120,34 @@ async fn bad(fleet: &Rc<Fleet>, episode: Episode, has_faults: bool) {
     } else if episode == Episode::BadAndDown && has_faults {
         outage(fleet, cluster);
         restart(fleet).await;
+    }
+}
+
+/// Damages the pauses of one cluster, pushes a commit, and later puts the pauses back.
+async fn push_past_damaged_pauses(fleet: &Fleet) {
+    let scene = &fleet.clusters[0].scene;
+    let world = &scene.world;
+    let victim = &fleet.clusters[world.below(fleet.clusters.len() as u64) as usize].scene;
+
+    let client = Plain::open(victim, Who::OtherClient, SECOND).await;
+    client
+        .create(PAUSES_PATH, &Pauses::default().to_bytes(), CreateMode::Persistent)
+        .await;
+    let Some((intact, stat)) = client.data(PAUSES_PATH).await else {
+        return client.close().await;
+    };
+    client.set(PAUSES_PATH, DAMAGED, stat.version).await;
+    client.close().await;
+
+    world.count("promotion: pauses damaged");
+    world.sleep(world.between(MILLISECOND, SECOND)).await;
+    author::push_good(scene);
+    world.sleep(SECOND).await;
+
+    while victim.world.with_checker(|checker| checker.has_damaged_pauses()) {
+        let client = Plain::open(victim, Who::OtherClient, SECOND).await;
+        client.set(PAUSES_PATH, &intact, stat.version + 1).await;
+        client.close().await;
     }
 }
 

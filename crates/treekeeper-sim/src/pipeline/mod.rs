@@ -45,11 +45,9 @@ pub fn play(mut random: Random, (mut setting, mut rates): (Setting, Rates), trac
     let repository = Repository::new(author::first(&mut random, &setting));
     let stages = stages(&mut random);
     let is_timely = rates.per_call == 0;
-    let promotion = Rc::new(RefCell::new(Promotion::new(
-        repository.clone(),
-        stages.clone(),
-        is_timely,
-    )));
+    let promotion = Rc::new(RefCell::new(
+        Promotion::new(repository.clone(), stages.clone(), is_timely).with_reloads(setting.reloads),
+    ));
     let checker = |cluster| {
         let checker = Checker::new(repository.clone(), None, setting.transaction_bytes_max);
         checker
@@ -218,16 +216,25 @@ async fn story(fleet: Rc<Fleet>, rates: Rates) {
     }
     scenes().for_each(|scene| scene.is_calm.set(true));
     world.with(|inner| inner.rates = Rates::default());
+    scenes().for_each(|scene| scene.solr.restart_nodes());
     world.join(&people).await;
     rest(&fleet).await;
 }
 
-/// Causes an outage of one cluster, a restart of replicas, or a reload of their configuration.
+/// Causes an outage of one cluster, a restart of replicas, the loss of Solr nodes, or a reload of the configuration.
 async fn disturb(fleet: &Rc<Fleet>) {
     let scene = &fleet.clusters[0].scene;
-    match scene.world.below(3) {
+    match scene.world.below(4) {
         0 => episodes::outage(fleet, scene.world.below(fleet.clusters.len() as u64) as usize),
         1 => episodes::restart(fleet).await,
+        2 => {
+            for cluster in &fleet.clusters {
+                cluster
+                    .scene
+                    .solr
+                    .lose_node(scene.world.between(MILLISECOND, 6 * SECOND));
+            }
+        }
         _ => {
             scene.world.count("promotion: configurations reloaded");
             scene.daemons.reloads.set(());
@@ -235,7 +242,8 @@ async fn disturb(fleet: &Rc<Fleet>) {
     }
 }
 
-/// P3, P4: once the faults have ended, a good commit arrives everywhere with its ACLs, and every failure was notified.
+/// P3, P4, P12: once the faults have ended, a good commit arrives everywhere with its ACLs, Solr has loaded it, and
+/// every failure was notified.
 async fn rest(fleet: &Rc<Fleet>) {
     let scenes = || fleet.clusters.iter().map(|it| &it.scene);
     let (scene, world) = (&fleet.clusters[0].scene, &fleet.clusters[0].scene.world);
@@ -266,6 +274,7 @@ async fn rest(fleet: &Rc<Fleet>) {
     world.sleep(SECOND).await;
     for scene in scenes() {
         scene.world.with_checker(Checker::judge_notifications);
+        scene.world.with_checker(Checker::judge_reloads);
         judge_acls(scene, &commit).await;
     }
 }

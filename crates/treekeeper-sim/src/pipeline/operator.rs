@@ -2,7 +2,9 @@
 
 use std::rc::Rc;
 
-use treekeeper_core::action::{Action, ActionRequest, HealBody, Overrides, SyncBody};
+use treekeeper_core::action::{
+    Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
+};
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::daemon::queue;
 use treekeeper_core::controller::{Connection, Run, Runtime, Service as _, deploy};
@@ -11,7 +13,7 @@ use treekeeper_core::promotion::{CommitAction, Grant};
 
 use super::author::PATHS;
 use super::incident::{self, change_ledger};
-use crate::actors::{self, Fleet, Plain, Service};
+use crate::actors::{self, Fleet, Plain, Service, backups};
 use crate::checker::Who;
 use crate::commit::root_of;
 use crate::process::{Clock, Token};
@@ -33,7 +35,7 @@ async fn act(fleet: &Rc<Fleet>) {
     let world = &fleet.clusters[0].scene.world;
     let cluster = world.below(fleet.clusters.len() as u64) as usize;
     let scene = &fleet.clusters[cluster].scene;
-    match world.below(16) {
+    match world.below(19) {
         0 if world.below(2) == 0 => {
             drop(actors::act(scene, Who::Operator, Command::Stop { reason: None }, true).await)
         }
@@ -57,7 +59,39 @@ async fn act(fleet: &Rc<Fleet>) {
         14 if world.below(4) == 0 => drop(incident::rule(fleet, CommitAction::Reject).await),
         12..=14 => edit(fleet, cluster).await,
         15 => drop(incident::rule(fleet, CommitAction::Retry).await),
+        16 if world.below(4) == 0 => {
+            let body = RollbackBody {
+                target: "1".to_owned(),
+                ..RollbackBody::default()
+            };
+            submit(fleet, cluster, Action::Rollback(body)).await;
+        }
+        17 => drop(restore(fleet, cluster).await),
+        18 => unpin(fleet).await,
         _ => {}
+    }
+}
+
+/// Queues the restore of a cluster's newest backup.
+async fn restore(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
+    let link = Service::of_command(fleet, cluster).connect().await.ok()?;
+    let parts = backups::parts(link.session()).await;
+    link.close().await;
+
+    let body = RestoreBody {
+        number: parts?.iter().map(|part| part.number).max()?,
+        paths: Vec::new(),
+        lock_wait_ms: None,
+    };
+    submit(fleet, cluster, Action::Restore(body)).await
+}
+
+/// Lifts the pins that rollbacks have left.
+async fn unpin(fleet: &Fleet) {
+    for cluster in &fleet.clusters {
+        if cluster.scene.world.with_checker(|checker| checker.has_pin()) {
+            actors::unpin(&cluster.scene).await;
+        }
     }
 }
 
@@ -166,7 +200,7 @@ pub(super) async fn forget_copies(fleet: &Rc<Fleet>) {
     }
 }
 
-/// Resumes, approves, and removes the bad top-level znodes that no sync prunes; returns whether there was one.
+/// Resumes, unpins, approves, and removes the bad top-level znodes that no sync prunes; returns whether there was one.
 ///
 /// With `is_impatient` it also heals its own edits, and forces syncs past hosts that do not converge.
 pub(super) async fn recover(fleet: &Rc<Fleet>, is_impatient: bool) -> bool {
@@ -188,6 +222,7 @@ pub(super) async fn recover(fleet: &Rc<Fleet>, is_impatient: bool) -> bool {
             submit(fleet, cluster, sync(fleet, true)).await;
         }
     }
+    unpin(fleet).await;
     approve(fleet).await;
     has_cleaned
 }

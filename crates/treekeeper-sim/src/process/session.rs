@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::fmt;
 
 use memkeeper::database::{ErrorCode, Request, Response};
+use treekeeper_core::code::Code;
 use treekeeper_core::exchange::Fault;
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
 use treekeeper_core::report::problem::{self, Kind};
@@ -56,11 +57,12 @@ impl fmt::Display for SessionError {
 
 impl From<SessionError> for Failure {
     fn from(error: SessionError) -> Failure {
-        let kind = match error {
-            SessionError::SessionLost(_) => FailureKind::SessionLost,
-            _ => FailureKind::Error,
-        };
-        Failure::new(error.to_string()).with_kind(kind)
+        let failure = Failure::new(error.to_string());
+        match error {
+            SessionError::SessionLost(_) => failure.with_kind(FailureKind::SessionLost),
+            SessionError::Deadline(_) => failure.with_code(Code::DEADLINE),
+            _ => failure,
+        }
     }
 }
 

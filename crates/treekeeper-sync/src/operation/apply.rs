@@ -285,8 +285,9 @@ impl Operation {
         });
     }
 
-    /// Describes the part of the plan that was applied, for an operation that ends early.
-    pub(super) fn describe_applied_part(&self) -> Option<String> {
+    /// Records and describes the part of the plan that was applied, for an operation that ends early.
+    pub(super) fn report_applied_part(&mut self) -> Option<String> {
+        self.receipt.applied_part = self.attempt.progress;
         let (step, steps) = self.attempt.progress?;
         let marked = match self.goal {
             Goal::Sync => ", which is marked as incomplete",
@@ -297,13 +298,14 @@ impl Operation {
 
     /// Ends the operation because a policy or ALL STOP forbids it; applied batches are still reported.
     pub(super) fn refuse(&mut self, blockers: Vec<Blocker>) -> Request {
-        self.receipt.warnings.extend(self.describe_applied_part());
+        let applied = self.report_applied_part();
+        self.receipt.warnings.extend(applied);
         self.end(Outcome::Refused(blockers))
     }
 
     /// Ends the operation with a failure that also reports the applied batches.
     pub(super) fn fail(&mut self, mut failure: Failure) -> Request {
-        let Some(landed) = self.describe_applied_part() else {
+        let Some(landed) = self.report_applied_part() else {
             return self.end(Outcome::Failed(match failure.kind {
                 FailureKind::Interrupted => {
                     Failure::interrupted_before_writing().with_remedy(Retry::FromTheStart)

@@ -194,6 +194,8 @@ pub struct Receipt {
     pub batches: Vec<Batch>,
     /// How many transactions were sent, the marker's included.
     pub transactions: usize,
+    /// How many of how many batches an operation has applied before it ended early.
+    pub applied_part: Option<(usize, usize)>,
     /// The last transaction's id.
     pub zxid: Option<Zxid>,
     /// Whether `/hosts` was set to something other than the last sync left there.

@@ -134,7 +134,7 @@ impl Operation {
     }
 
     fn end_stale(&mut self, stale: Stale) -> Request {
-        let landed = self.describe_applied_part();
+        let landed = self.report_applied_part();
         self.receipt.warnings.extend(landed);
         self.end(Outcome::Stale(stale))
     }

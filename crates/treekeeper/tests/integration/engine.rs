@@ -7,12 +7,11 @@ use std::thread;
 
 use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
-use treekeeper::app::deploy::request::SyncRequest;
 use treekeeper::app::deploy::sync::sync;
 use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::settings::Settings;
 use treekeeper::engine::{self, Connection, Job, UpdateStream, drive, updates};
-use treekeeper_core::admission::Clearance;
+use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::operation::{Event, Outcome, Receipt, Timestamp};
 use treekeeper_testkit::waiting;

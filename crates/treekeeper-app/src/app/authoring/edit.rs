@@ -13,11 +13,11 @@ use treekeeper_core::model::{Overlay, RootScope, Text, Value, ZnodePath, printab
 use treekeeper_core::operation::{Edit, EditOptions, Operation};
 use treekeeper_core::plan::Trim;
 use treekeeper_core::treefile::{self, Diagnostic, SourceFile};
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::deploy::syncer::Syncer;
 use crate::app::inspect::{link_problem, resolve};
 use crate::app::problem::Problem;
-use crate::app::znode_path::znode_path;
 use crate::engine::Job;
 use crate::zk::{self, Session};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::admission::Clearance;
+use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
@@ -18,14 +18,13 @@ use treekeeper_core::model::{
 use treekeeper_core::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, WireSizes};
 use treekeeper_core::reconciler::Drift;
+use treekeeper_core::znode_path::managed_root;
 
 use super::access::acl_policy;
 use super::hooks;
-use super::request::SyncRequest;
 use crate::app::config::{Config, HistoryKey, LimitKeys, OwnershipKeys};
 use crate::app::operate::hosts::host_rules;
 use crate::app::problem::Problem;
-use crate::app::znode_path::managed_root;
 use crate::engine;
 use crate::zk::{self, SessionOptions};
 

@@ -1,24 +1,14 @@
 //! Restores the znodes of a backup, as an edit under the lock.
 
-use std::time::Duration;
-
 use treekeeper_core::code::Code;
-use treekeeper_core::model::backup::{BackupIndexEntry, OriginalZnode, Replaced};
-use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::model::pauses::{Pause, RESTORED};
-use treekeeper_core::model::utc;
+use treekeeper_core::model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::{Edit, EditOptions, Operation, Outcome, Receipt, Restore, Timestamp};
-use treekeeper_core::report::Line;
+use treekeeper_core::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
-use crate::app::operate::pause;
 use crate::app::problem::Problem;
 use crate::engine::Job;
 use crate::zk::{self, BackupFault, Session};
-
-/// How long self-healing skips restored znodes, which leaves time to commit them.
-const PAUSE: Duration = Duration::from_secs(3_600);
 
 impl From<BackupFault> for Problem {
     fn from(fault: BackupFault) -> Problem {
@@ -85,51 +75,4 @@ pub fn restore(syncer: &Syncer, restore: Restore, dry_run: bool) -> Job {
         edit: Edit::Restore(restore.into()),
     };
     syncer.job(Operation::edit(edit, syncer.context()), None)
-}
-
-/// Pauses the healing of znodes that are about to be restored, so that no daemon reverts them in between.
-///
-/// # Errors
-/// Fails on NoAuth or a lost session.
-pub async fn pause_healing(
-    session: &Session,
-    originals: &[OriginalZnode],
-    number: u64,
-    by: &str,
-) -> Result<Pause, Problem> {
-    let at = Timestamp::now();
-    let until = at.checked_add(PAUSE).unwrap_or(at);
-    let pause = Pause {
-        hold: Hold::Heal { path: None, until },
-        by: by.to_owned(),
-        reason: Some(format!("{RESTORED}{number}")),
-        at,
-    };
-    let paths: Vec<ZnodePath> = originals.iter().map(|it| it.path.clone()).collect();
-    pause::update(session, |pauses| pauses.with_healing_of(&paths, &pause)).await?;
-    Ok(pause)
-}
-
-/// Returns whether a restore has ended without writing anything, so that its pause has no purpose.
-pub fn is_untouched(receipt: &Receipt) -> bool {
-    matches!(
-        receipt.outcome,
-        Outcome::InSync | Outcome::Refused(_) | Outcome::LockHeld(_)
-    ) && receipt.transactions == 0
-}
-
-/// Returns the message about the self-healing pause, if the restore was applied.
-pub fn pause_line(receipt: &Receipt, pause: &Pause) -> Option<Line> {
-    let until = utc(pause.hold.until().unwrap_or(pause.at));
-    let text = format!("Self-healing of the restored znodes is paused until {until}.");
-    matches!(receipt.outcome, Outcome::Applied).then_some(Line::Text(text))
-}
-
-/// Ends the pause of a restore.
-///
-/// # Errors
-/// Fails on NoAuth or a lost session.
-pub async fn resume_healing(session: &Session, pause: &Pause) -> Result<(), Problem> {
-    pause::update(session, |pauses| pauses.without(pause)).await?;
-    Ok(())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::admission::Clearance;
+use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::model::{Bump, Intent, OnDrift, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
 use treekeeper_core::plan::DriftFingerprint;
@@ -11,7 +11,6 @@ use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::snapshot::Snapshot;
 
-use super::request::SyncRequest;
 use super::syncer::Syncer;
 use crate::app::repository::Repository;
 use crate::app::repository::memory::GenerationRecord;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::intervention::{Command, Ending, Refusal};
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::cluster::FailedDeploy;
@@ -17,7 +18,7 @@ use treekeeper_core::operation::{Depth, Failure, KnownCommits, Timestamp};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;
-use crate::engine::{self, CANCEL_GRACE, Connection};
+use crate::engine::{self, Connection};
 use crate::zk;
 
 /// The shortest abbreviation of a commit id, as git has it.

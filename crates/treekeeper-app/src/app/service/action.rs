@@ -7,9 +7,11 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
 };
+use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::steps::drop_owed;
 use treekeeper_core::controller::store::records;
+use treekeeper_core::controller::{self, Runtime, rollback};
 use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_core::model::Intent;
 use treekeeper_core::model::pauses::Hold;
@@ -22,14 +24,14 @@ use treekeeper_core::report::interventions;
 use treekeeper_core::report::recovery::HoldReport;
 use treekeeper_core::report::{Command, Line, summary};
 
-use super::own_znodes::{with_cancel_grace, write};
+use super::own_znodes::write;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
-use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::restore;
 use crate::app::operate::lock::CandidateName;
 use crate::app::operate::{audit, intervene};
 use crate::app::problem::{Kind, Problem};
 use crate::engine::{self, Connection, Updates};
+use crate::runtime::Tokio;
 
 /// The longest that an action may keep a daemon waiting for the lock.
 const DAEMON_LOCK_WAIT_MAX: Duration = Duration::from_secs(3_600);
@@ -164,7 +166,11 @@ impl ClusterService {
             | Action::Retry(_) => {
                 return Err(Problem::error("only a daemon or a fleet can run this action"));
             }
-            action => return with_cancel_grace(write(action, (by, reason), session), run.cancel).await,
+            action => {
+                return Tokio
+                    .with_cancel_grace(run.cancel, write(action, (by, reason), session))
+                    .await;
+            }
         };
         service.intervene(intervention, run).await
     }
@@ -315,16 +321,8 @@ impl ClusterService {
         Ok(performed)
     }
 
-    async fn roll_back(&self, rollback: &RollbackBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
-        let (revision, warnings) =
-            ClusterService::rollback_target(&rollback.target, run.link.session()).await?;
-        let request = sync_request(Intent::Rollback, Some(revision), &rollback.overrides())?;
-        let request = SyncRequest {
-            reviewed: rollback.commit.clone(),
-            ..request
-        };
-        let mut receipt = Box::pin(self.sync(&request, run)).await?;
-        receipt.warnings.splice(..0, warnings);
+    async fn roll_back(&self, body: &RollbackBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
+        let receipt = rollback::run(self, body, &self.operator, run).await?;
         Ok(self.of_receipt(receipt, Command::Rollback))
     }
 
@@ -333,26 +331,14 @@ impl ClusterService {
         RestoreBody { number, paths, .. }: &RestoreBody,
         run: &mut Run<'_>,
     ) -> Result<ActionResult, Problem> {
-        let (syncer, session) = (self.syncer()?, &run.link.session().clone());
+        self.syncer()?;
+        let session = run.link.session();
         let saved = run
             .cancel
             .run_until_cancelled(restore::originals(session, *number, paths))
             .await;
         let saved = saved.ok_or_else(Failure::interrupted_before_writing)??;
-        let pause = with_cancel_grace(
-            restore::pause_healing(session, &saved.znodes, *number, &self.actor),
-            run.cancel,
-        )
-        .await?;
-        let mut receipt = self.operate(restore::restore(syncer, saved, false), run).await;
-        if restore::is_untouched(&receipt)
-            && let Err(problem) = restore::resume_healing(run.link.session(), &pause).await
-        {
-            receipt
-                .warnings
-                .push(format!("self-healing remains paused for an hour: {problem}"));
-        }
-        let paused = restore::pause_line(&receipt, &pause);
+        let (receipt, paused) = controller::restore::run(self, saved, run).await?;
         let mut performed = self.of_receipt(receipt, Command::Edit);
         performed.conclusion.lines.extend(paused);
         Ok(performed)

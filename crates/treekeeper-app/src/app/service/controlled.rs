@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::ActionRequest;
-use treekeeper_core::admission::ServiceRules;
+use treekeeper_core::admission::{ServiceRules, SyncRequest};
 use treekeeper_core::controller::{Round, Service, Task, Written};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
@@ -20,8 +20,7 @@ use treekeeper_core::report::conclusion::Conclusion;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::app::deploy::follow_up::{Steps, run_optional};
-use crate::app::deploy::request::SyncRequest;
-use crate::app::deploy::sync;
+use crate::app::deploy::{restore, sync};
 use crate::app::operate::{intervene, status};
 use crate::app::problem::Problem;
 use crate::app::promotion::trees::TreeReader;
@@ -225,11 +224,12 @@ impl Service for ClusterService {
 
 impl ClusterService {
     fn job(&self, task: Task<'_>) -> Result<Job, Problem> {
-        let (syncer, repository) = (self.syncer()?, self.repository()?);
+        let syncer = self.syncer()?;
         Ok(match task {
-            Task::Sync(request, clearance) => sync::sync(syncer, repository, request, clearance),
-            Task::Compare(deployed, within) => sync::drift(syncer, repository, deployed, within),
-            Task::Heal(deployed, reverts) => sync::heal(syncer, repository, deployed, reverts),
+            Task::Sync(request, clearance) => sync::sync(syncer, self.repository()?, request, clearance),
+            Task::Compare(deployed, within) => sync::drift(syncer, self.repository()?, deployed, within),
+            Task::Heal(deployed, reverts) => sync::heal(syncer, self.repository()?, deployed, reverts),
+            Task::Restore(saved) => restore::restore(syncer, saved, false),
         })
     }
 

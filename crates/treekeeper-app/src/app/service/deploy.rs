@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::controller::operate::Backlog;
 use treekeeper_core::controller::{Service, deploy, operate};
 use treekeeper_core::model::{OnDrift, Revision};
@@ -13,12 +14,9 @@ use treekeeper_core::report::conclusion::Conclusion;
 
 use super::{ClusterService, Run};
 use crate::app::deploy::plan_file;
-use crate::app::deploy::request::SyncRequest;
-use crate::app::deploy::rollback::{Target, deployed_before};
 use crate::app::problem::Problem;
 use crate::app::promotion::wait::{GRACE, Wait};
 use crate::engine::{self, Job, Updates};
-use crate::zk::Session;
 
 impl ClusterService {
     /// Runs an operator's sync or rollback.
@@ -116,20 +114,6 @@ impl ClusterService {
             ..self.clone()
         };
         service.sync(&request, run).await
-    }
-
-    /// Resolves the target of a rollback to a commit, tag or branch, with warnings about the history.
-    pub(super) async fn rollback_target(
-        target: &str,
-        session: &Session,
-    ) -> Result<(String, Vec<String>), Problem> {
-        Ok(match Target::parse(target) {
-            Target::Revision(revision) => (revision, Vec::new()),
-            Target::Steps(steps) => {
-                let earlier = deployed_before(session, steps).await?;
-                (earlier.commit, earlier.passed_over)
-            }
-        })
     }
 
     /// Resolves a commit, tag or branch, or else the newest commit. Waits at most 10 s for the remote.

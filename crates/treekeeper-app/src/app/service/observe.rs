@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_core::admission::Trigger;
+use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
@@ -17,7 +17,6 @@ use treekeeper_core::report::status::{ClusterStatus, Observations};
 use super::answer::StatusAnswer;
 use super::query::unless;
 use super::{ClusterService, Run, blocking};
-use crate::app::deploy::request::SyncRequest;
 use crate::app::deploy::sync;
 use crate::app::operate::status;
 use crate::app::problem::Problem;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::model::Intent;
 use treekeeper_core::operation::{Event, Mode, Timestamp};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
@@ -13,7 +14,6 @@ use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::app::actor::actor;
 use crate::app::deploy::plan_file::{self, PlanSettings};
-use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::sync;
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::places::SourceLines;

@@ -1,7 +1,6 @@
 //! The actions that only change one of treekeeper's own znodes: pauses, drains, and the removal of hosts and lock entries.
 
 use serde::Serialize;
-use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
 use treekeeper_core::model::pauses::Pause;
 use treekeeper_core::operation::Timestamp;
@@ -15,7 +14,6 @@ use super::ActionResult;
 use crate::app::operate::lock::{CandidateName, break_candidate};
 use crate::app::operate::{hosts, pause};
 use crate::app::problem::Problem;
-use crate::engine::CANCEL_GRACE;
 use crate::zk::Session;
 
 /// Runs an action that only changes one of treekeeper's own znodes.
@@ -57,20 +55,4 @@ pub(super) async fn write(
 
 fn applied<T: Serialize>(body: T) -> Reply<T> {
     Reply::new(OutcomeWord::Applied, Vec::new(), body)
-}
-
-/// Awaits a write. After a cancellation, a grace period remains to learn its outcome.
-pub(super) async fn with_cancel_grace<T>(
-    write: impl Future<Output = Result<T, Problem>>,
-    cancel: &CancellationToken,
-) -> Result<T, Problem> {
-    let ended = async {
-        cancel.cancelled().await;
-        tokio::time::sleep(CANCEL_GRACE).await;
-    };
-    tokio::select! {
-        biased;
-        done = write => done,
-        () = ended => Err(Problem::unknown("interrupted; it is unknown whether the change was written")),
-    }
 }

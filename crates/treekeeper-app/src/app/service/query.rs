@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::Overrides;
-use treekeeper_core::admission::Trigger;
-use treekeeper_core::controller::deploy;
+use treekeeper_core::admission::{SyncRequest, Trigger, sync_request};
+use treekeeper_core::controller::{deploy, rollback};
 use treekeeper_core::model::{Intent, Revision, ZnodePath};
 use treekeeper_core::operation::{Failure, Mode, Outcome, Receipt};
 use treekeeper_core::promotion::CommitAction;
@@ -16,7 +16,6 @@ use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 
 use super::answer::{Answer, StatusAnswer};
 use super::{ClusterService, Run, blocking};
-use crate::app::deploy::request::{SyncRequest, sync_request};
 use crate::app::deploy::{restore, sync};
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::blame::{BlameInput, BlameOptions, blame};
@@ -364,8 +363,7 @@ impl ClusterService {
                 (request, overrides, Vec::new(), how)
             }
             Preview::Rollback { target, overrides } => {
-                let (revision, warnings) =
-                    unless(run.cancel, ClusterService::rollback_target(target, session)).await?;
+                let (revision, warnings) = unless(run.cancel, rollback::resolve(target, session)).await?;
                 let request = sync_request(Intent::Rollback, Some(revision), overrides)?;
                 // Show the plan even if it would be refused, because the user needs it to choose the overrides.
                 (

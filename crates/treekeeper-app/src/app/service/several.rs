@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::{Action, ActionRequest};
+use treekeeper_core::controller::rollback::Target;
 use treekeeper_core::model::fleet_stop::FleetStop;
 use treekeeper_core::model::secret::masked_text;
 use treekeeper_core::operation::Timestamp;
@@ -16,7 +17,6 @@ use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
 
 use super::{ClusterService, fleet};
-use crate::app::deploy::rollback::Target;
 use crate::app::operate::{audit, pause};
 use crate::app::problem::Problem;
 use crate::app::session::{SESSIONS_MAX, with_short_connect_timeout};

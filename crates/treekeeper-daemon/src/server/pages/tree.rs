@@ -14,13 +14,13 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::plan::text_view::{NumberedLine, Row, side_by_side};
 use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord};
 use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
+use treekeeper_core::znode_path::live_path;
 
 use super::code::{self, LINES_MAX, Line, untabbed};
 use super::side_tree::{self, Level};
 use super::{Frame, show};
 use crate::app::inspect::browse::ZnodeDetails;
 use crate::app::service::{Answer, Query as ClusterQuery};
-use crate::app::znode_path::live_path;
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};

@@ -1,5 +1,6 @@
 //! A process that runs treekeeper's own daemon, `core::controller`, for one cluster or for a fleet.
 
+pub mod backups;
 mod process;
 mod service;
 

@@ -8,26 +8,29 @@ use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use treekeeper_core::action::{Action, ActionRequest};
-use treekeeper_core::admission::{ServiceRules, SyncRequest, Trigger};
-use treekeeper_core::controller::{self, Membership, Round, Run, Runtime, Task, Written, deploy};
+use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
+use treekeeper_core::controller::{
+    self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
+};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::follow_up::{Owed, StepResult};
-use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, SyncGrants};
-use treekeeper_core::operation::{Event, Failure, Mode, Outcome, Receipt};
+use treekeeper_core::model::follow_up::{Owed, Step, StepResult};
+use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt};
 use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::promotion::{Facts, Member, short_digest};
-use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::problem::Problem;
+use treekeeper_core::{report, solr};
 
 use super::super::operator::act;
-use super::super::treekeeper::{Again, Ask, access, drive, sync};
-use super::{ClusterSettings, Fleet, Scene};
+use super::super::treekeeper::{Again, Ask, access, begin_edit, drive, sync};
+use super::{ClusterSettings, Fleet, Scene, backups};
 use crate::checker::{self, DaemonId, Who};
 use crate::driver::{Connection, run_on};
 use crate::git;
-use crate::planted::{Harm, Planted};
+use crate::planted::{Harm, Planted, SOLR_FILE};
 use crate::process::{Clock, Session, Token};
 use crate::repository::Mirror;
 use crate::sabotage::{Bug, Tampering};
@@ -110,23 +113,24 @@ impl Service {
         Ok(Connection::open(&access).await?)
     }
 
-    fn ask(&self, task: Task<'_>) -> Ask {
-        let again = |deployed: &_, within, reverts| {
+    fn ask(&self, task: &Task<'_>) -> Ask {
+        let again = |deployed: &Compared, within, reverts| {
             Some(Again {
-                deployed: Clone::clone(deployed),
+                deployed: deployed.clone(),
                 within,
                 reverts,
             })
         };
         let ask = match task {
+            Task::Restore(_) => Ask::default(),
             Task::Compare(deployed, within) => Ask {
                 mode: Some(Mode::Plan),
-                again: again(deployed, within, None),
+                again: again(deployed, within.clone(), None),
                 ..Ask::default()
             },
             Task::Heal(deployed, reverts) => Ask {
                 repair: true,
-                again: again(deployed, None, Some(reverts)),
+                again: again(deployed, None, Some(reverts.clone())),
                 ..Ask::default()
             },
             Task::Sync(request, clearance) => Ask {
@@ -177,7 +181,8 @@ impl Service {
         let found = world.with_checker(|checker| checker.harmful());
         found
             .into_iter()
-            .find(|(_, harm)| harms.contains(harm))
+            // Only Solr refuses its own file.
+            .find(|(path, harm)| harms.contains(harm) && (path != SOLR_FILE || *harm != Harm::Refused))
             .map(|(path, _)| format!("{path} is bad"))
     }
 }
@@ -248,8 +253,17 @@ impl controller::Service for Service {
     }
 
     async fn drive(&self, task: Task<'_>, run: &mut Run<'_, Service>) -> Receipt {
-        let (scene, ask, mut mirror) = (self.scene(), self.ask(task), self.mirror.borrow().clone());
-        let (operation, number) = sync(scene, self.rules.lock, &ask);
+        let (scene, ask, mut mirror) = (self.scene(), self.ask(&task), self.mirror.borrow().clone());
+        let (operation, number) = match task {
+            Task::Restore(saved) => begin_edit(
+                scene,
+                self.rules.lock,
+                ZnodePath::root(),
+                Edit::Restore(saved.into()),
+                Mode::Apply,
+            ),
+            _ => sync(scene, self.rules.lock, &ask),
+        };
         let _running = Running(&scene.world, number);
         let drive = drive(scene, self.rules.lock, &ask, number, &mut mirror);
         let driven = run
@@ -275,24 +289,33 @@ impl controller::Service for Service {
         id: &str,
         run: &mut Run<'_, Service>,
     ) -> Result<(Conclusion, Option<Receipt>), Problem> {
-        let Action::Sync(body) = &request.action else {
-            unreachable!("the operator queues only syncs and heals");
+        let service = &self.acting(request, Some(id));
+        let trigger = &Trigger::DaemonRequest;
+        let (receipt, count) = match &request.action {
+            Action::Sync(body) => {
+                let asked = sync_request(Intent::Deploy, body.revision.clone(), &body.overrides)?;
+                (
+                    deploy::sync(service, &asked, trigger, run).await?,
+                    "daemon: queued syncs",
+                )
+            }
+            Action::Rollback(body) => (
+                rollback::run(service, body, trigger, run).await?,
+                "daemon: queued rollbacks",
+            ),
+            Action::Restore(body) => {
+                let saved = backups::read(run.link.session(), body.number).await;
+                let saved = saved.ok_or_else(|| Problem::absent("the backup cannot be read"))?;
+                (
+                    restore::run(service, saved, run).await?.0,
+                    "daemon: queued restores",
+                )
+            }
+            _ => unreachable!("the daemon heals by itself, and no other action is queued"),
         };
-        let asked = SyncRequest {
-            grants: SyncGrants {
-                force: body.overrides.force,
-                ..SyncGrants::default()
-            },
-            revision: body.revision.clone(),
-            ..SyncRequest::default()
-        };
-        let receipt = deploy::sync(
-            &self.acting(request, Some(id)),
-            &asked,
-            &Trigger::DaemonRequest,
-            run,
-        )
-        .await?;
+        if matches!(receipt.outcome, Outcome::Applied) {
+            self.scene().world.count(count);
+        }
         Ok((
             Conclusion::of_receipt(&receipt, report::Command::Sync, "Synced"),
             Some(receipt),
@@ -387,25 +410,29 @@ impl controller::Service for Service {
         &self,
         _: (&Session, &()),
         (owed, _): (&Owed, &ClusterReading),
-        _: &mut Receipt,
+        receipt: &mut Receipt,
     ) -> Round {
         let scene = self.scene();
         scene.world.count("promotion: reloads");
-        let result = match self.probe(&[Harm::Refused]).await {
-            _ if !scene.is_calm.get() && scene.world.below(8) == 0 => {
-                StepResult::NoVerdict("no answer".to_owned())
-            }
-            Some(why) => StepResult::Refused(why),
-            None => StepResult::Done,
-        };
-        Round {
-            results: owed
-                .steps
-                .iter()
-                .map(|step| (step.clone(), result.clone()))
-                .collect(),
-            is_fix: false,
+        let reloads = solr::reload(Some(&*scene.solr), &*scene.solr, &owed.reloads()).await;
+        let mut round = Round::of_reloads(reloads, receipt);
+        if self.has_bug(Bug::ReloadForgotten) {
+            round
+                .results
+                .retain(|(_, result)| !matches!(result, StepResult::NoVerdict(_)));
         }
+
+        for step in owed.steps.iter().filter(|step| matches!(step, Step::Hook { .. })) {
+            let result = match self.probe(&[Harm::Refused]).await {
+                _ if !scene.is_calm.get() && scene.world.below(8) == 0 => {
+                    StepResult::NoVerdict("no answer".to_owned())
+                }
+                Some(why) => StepResult::Refused(why),
+                None => StepResult::Done,
+            };
+            round.results.push((step.clone(), result));
+        }
+        round
     }
 
     async fn run_optional(&self, _: &mut Receipt) -> Vec<(String, Option<String>)> {

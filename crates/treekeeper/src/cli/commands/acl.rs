@@ -3,13 +3,13 @@
 use clap::{Args, Subcommand};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::live_path;
 
 use crate::app::Problem;
 use crate::app::actor::actor;
 use crate::app::inspect::Subtree;
 use crate::app::operate::harden::{Hardener, failure};
 use crate::app::session::{on_session, on_writing_session};
-use crate::app::znode_path::live_path;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;

@@ -2,10 +2,10 @@
 
 use clap::Args;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
 use crate::app::service::Query;
-use crate::app::znode_path::znode_path;
 use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

@@ -17,6 +17,7 @@ use treekeeper_core::report::line::Line;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Command, counted, diagnostics};
 use treekeeper_core::treefile::Diagnostic;
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
 use crate::app::authoring::capture::{self, Checkout, Winner, Writing};
@@ -24,7 +25,6 @@ use crate::app::deploy::sync;
 use crate::app::operate::status;
 use crate::app::service::ClusterService;
 use crate::app::session::on_session;
-use crate::app::znode_path::znode_path;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::signals;

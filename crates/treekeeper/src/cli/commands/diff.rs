@@ -4,10 +4,10 @@
 
 use clap::Args;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
 use crate::app::service::{Query, View};
-use crate::app::znode_path::znode_path;
 use crate::cli::client::show_with;
 use crate::cli::global::Global;
 use crate::cli::output::{self, PlanFormatArg};

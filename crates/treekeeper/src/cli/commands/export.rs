@@ -17,6 +17,7 @@ use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::treefile::{Exported, LeftOut, PrintOptions, statements};
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
 use crate::app::actor::actor;
@@ -24,7 +25,6 @@ use crate::app::authoring::{export_files as files, export_secrets};
 use crate::app::deploy::snapshot::{self, SnapshotOptions};
 use crate::app::inspect::Subtree;
 use crate::app::session::on_session;
-use crate::app::znode_path::znode_path;
 use crate::cli::flags::choice;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;

@@ -6,11 +6,11 @@ use serde::Serialize;
 use treekeeper_core::model::write_json;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Reply;
+use treekeeper_core::znode_path::absolute;
 
 use crate::app::Problem;
 use crate::app::inspect::{data, properties};
 use crate::app::session::on_session;
-use crate::app::znode_path::absolute;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;

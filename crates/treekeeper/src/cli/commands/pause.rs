@@ -5,10 +5,10 @@ use treekeeper_core::action::{Action, PauseBody};
 use treekeeper_core::model::pauses::Hold;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
 use crate::app::duration::until;
-use crate::app::znode_path::znode_path;
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

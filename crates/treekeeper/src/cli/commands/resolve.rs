@@ -5,11 +5,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::model::printable;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::absolute;
 
 use crate::app::Problem;
 use crate::app::inspect::resolve;
 use crate::app::session::on_session;
-use crate::app::znode_path::absolute;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;

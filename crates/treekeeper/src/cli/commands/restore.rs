@@ -3,10 +3,10 @@
 use clap::Args;
 use treekeeper_core::action::{Action, RestoreBody};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::live_path;
 
 use crate::app::Problem;
 use crate::app::service::{Preview, Query};
-use crate::app::znode_path::live_path;
 use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
 use crate::cli::flags::LockWait;

@@ -5,9 +5,9 @@ use treekeeper_core::action::{Action, PauseBody, ResumeBody};
 use treekeeper_core::model::pauses::Hold;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::znode_path;
 
 use crate::app::Problem;
-use crate::app::znode_path::znode_path;
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::znode_path::absolute;
 
 use crate::app::Problem;
 use crate::app::authoring::edit::{settable, setting};
 use crate::app::files::file_error::FileError;
 use crate::app::inspect::resolve;
 use crate::app::session::on_session;
-use crate::app::znode_path::absolute;
 use crate::cli::edit::{change, replace};
 use crate::cli::flags::LockWait;
 use crate::cli::global::Global;

@@ -9,11 +9,11 @@ use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::treefile::PrintOptions;
+use treekeeper_core::znode_path::live_path;
 
 use crate::app::Problem;
 use crate::app::inspect::Subtree;
 use crate::app::session::on_session;
-use crate::app::znode_path::live_path;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;

@@ -7,13 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper::app::deploy::request::SyncRequest;
 use treekeeper::app::deploy::sync::{drift, sync};
 use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::operate::status;
 use treekeeper::app::repository::Repository;
 use treekeeper::engine::{CacheClient, Connection, Job, drive, updates};
-use treekeeper_core::admission::Clearance;
+use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::Plan;
 use treekeeper_testkit::proxy::Proxy;

@@ -1,8 +1,7 @@
 //! Parses znode paths that a user typed.
 
-use treekeeper_core::model::{ZnodePath, quoted};
-
-use super::problem::Problem;
+use crate::model::{ZnodePath, quoted};
+use crate::report::problem::Problem;
 
 /// Parses a path that a user typed. Repeated and trailing slashes are dropped, as zc.zk's client does.
 ///

@@ -1,13 +1,17 @@
-//! The target of a rollback: a commit, or a number of deployments back.
+//! An operator's rollback, to a commit or by a number of deployments.
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::history as ring;
-use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::operation::Depth;
-use treekeeper_core::report::counted;
-
-use crate::app::problem::Problem;
-use crate::zk::{self, Session};
+use super::connection::{ClusterClient, Connection};
+use super::deploy;
+use super::service::{Run, Service};
+use crate::action::RollbackBody;
+use crate::admission::{SyncRequest, Trigger, sync_request};
+use crate::code::Code;
+use crate::model::Intent;
+use crate::model::history as ring;
+use crate::model::remedy::Inspect;
+use crate::operation::{Depth, Receipt};
+use crate::report::counted;
+use crate::report::problem::Problem;
 
 /// A number with more digits is an abbreviated commit id, not a number of steps.
 const STEP_DIGITS_MAX: usize = 2;
@@ -32,19 +36,54 @@ impl Target {
 
 /// A previously deployed commit, found in the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EarlierDeployment {
-    pub commit: String,
+struct EarlierDeployment {
+    commit: String,
     /// A warning for each history entry that was skipped as unreadable; safe to print.
-    pub passed_over: Vec<String>,
+    passed_over: Vec<String>,
+}
+
+/// Runs a rollback.
+///
+/// # Errors
+/// See [`resolve`] and [`deploy::sync`].
+pub async fn run<S: Service>(
+    service: &S,
+    body: &RollbackBody,
+    trigger: &Trigger,
+    run: &mut Run<'_, S>,
+) -> Result<Receipt, Problem> {
+    let (revision, warnings) = resolve(&body.target, run.link.session()).await?;
+    let request = SyncRequest {
+        reviewed: body.commit.clone(),
+        ..sync_request(Intent::Rollback, Some(revision), &body.overrides())?
+    };
+
+    let mut receipt = Box::pin(deploy::sync(service, &request, trigger, run)).await?;
+    receipt.warnings.splice(..0, warnings);
+    Ok(receipt)
+}
+
+/// Resolves the target of a rollback to a commit, tag or branch, with warnings about the history.
+///
+/// # Errors
+/// Fails if the history does not reach that far, or the session is lost.
+pub async fn resolve(target: &str, session: &impl ClusterClient) -> Result<(String, Vec<String>), Problem> {
+    Ok(match Target::parse(target) {
+        Target::Revision(revision) => (revision, Vec::new()),
+        Target::Steps(steps) => {
+            let earlier = deployed_before(session, steps).await?;
+            (earlier.commit, earlier.passed_over)
+        }
+    })
 }
 
 /// Returns the commit that was deployed `steps` deployments ago.
 ///
 /// # Errors
 /// Fails if the history does not reach that far, or the session is lost.
-pub async fn deployed_before(session: &Session, steps: usize) -> Result<EarlierDeployment, Problem> {
-    let cluster = zk::read_cluster(session, Depth::Versions).await;
-    let recorded = zk::read_history(session).await;
+async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<EarlierDeployment, Problem> {
+    let cluster = session.read_cluster(Depth::Versions).await;
+    let recorded = session.history().await;
     let (cluster, recorded) = (cluster?, recorded?);
     let Some(deployed) = cluster.deployed() else {
         return Err(

@@ -1,11 +1,10 @@
 //! Turns the options of an action into the request of a sync.
 
-use treekeeper_core::action::Overrides;
-pub use treekeeper_core::admission::SyncRequest;
-use treekeeper_core::model::{Intent, OnDrift, SyncGrants};
-
-use crate::app::problem::Problem;
-use crate::app::znode_path::{live_path, managed_root};
+use super::request::SyncRequest;
+use crate::action::Overrides;
+use crate::model::{Intent, OnDrift, SyncGrants};
+use crate::report::problem::Problem;
+use crate::znode_path::{live_path, managed_root};
 
 /// Returns the request of a sync, or of a rollback, with these options.
 ///

@@ -20,8 +20,8 @@ const SECRET_BYTES_MIN: usize = 3;
 pub struct LiveConfigsets<'a> {
     pub session: &'a Session,
     pub secret_names: &'a SecretNames,
-    /// The znodes that hold decrypted data; `None` if the state cannot be read.
-    pub decrypted: Option<SecretPaths>,
+    /// The znodes that hold decrypted data.
+    pub decrypted: SecretPaths,
     pub is_in_stage: bool,
     pub progress: &'a Progress,
 }
@@ -80,7 +80,7 @@ impl Configsets for LiveConfigsets<'_> {
 impl LiveConfigsets<'_> {
     /// Returns the values in a configset that plans mask, the longest first; `None` if they cannot all be known.
     async fn secrets_of(&self, configset: &ZnodePath) -> Option<Vec<String>> {
-        if self.decrypted.as_ref()?.has_any_within(configset) {
+        if self.decrypted.has_any_within(configset) {
             return None;
         }
         let files = zk::observe_permitted(self.session, configset).await.ok()?;

@@ -55,9 +55,10 @@ pub async fn znode(
     let found = zk::read_znode(session, path).await?;
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
+    let decrypted = zk::decrypted(session).await?;
     let shown = match () {
         () if is_backup(path) => &[],
-        () if state.is_some_and(|state| state.decrypted.has(path)) => MASK.as_bytes(),
+        () if decrypted.has(path) => MASK.as_bytes(),
         () => &found.data[..],
     };
     let scope = Scope::new(Vec::new(), Neighbors::paths(path));

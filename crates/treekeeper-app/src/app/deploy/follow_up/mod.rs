@@ -28,7 +28,7 @@ impl Steps<'_> {
         let configsets = LiveConfigsets {
             session: self.session,
             secret_names: &self.syncer.policy.secret_names,
-            decrypted: cluster.state.fault().is_none().then(|| cluster.state.decrypted()),
+            decrypted: cluster.state.decrypted(),
             is_in_stage: self.syncer.is_in_stage,
             progress: self.updates.progress(),
         };

@@ -15,7 +15,7 @@ use crate::code::Code;
 use crate::model::cluster::{ClusterReading, Pin};
 use crate::model::cluster::{FailedDeploy, StateNode};
 use crate::model::remedy::{Fix, Retry};
-use crate::model::{ClusterVersion, Observed, Revision, Value, ZnodePath, printable};
+use crate::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
 use crate::operation::{Depth, Failure, Op, OpFault};
 
 use decide::Decision;
@@ -100,6 +100,8 @@ pub enum Ending {
         already: bool,
         /// Whether the reason is kept: before the first sync there is no place for it.
         is_reason_kept: bool,
+        /// Why the state, which would store the reason, is unreadable.
+        state_fault: Option<RecordFault>,
         /// The version that was replaced, where no state keeps it.
         unkept: Option<ClusterVersion>,
     },
@@ -219,6 +221,8 @@ pub struct Intervention {
     sent: Option<Sent>,
     /// Whether the state is left as it is, since it may not be written.
     leaves_state: bool,
+    /// How much is read. A stop falls back to the permitted znodes.
+    depth: Depth,
 }
 
 /// A transaction that was sent, and the ending that it leads to.
@@ -239,6 +243,7 @@ impl Intervention {
             tries: 0,
             sent: None,
             leaves_state: false,
+            depth: Depth::Versions,
         }
     }
 
@@ -257,9 +262,17 @@ impl Intervention {
                 self.ask(InterventionStep::Pausing, Request::Wait(PAUSE))
             }
             (InterventionStep::Writing, Answer::Failed(_)) => {
-                self.ask(InterventionStep::Reopening, Request::Reopen(Depth::Versions))
+                self.ask(InterventionStep::Reopening, Request::Reopen(self.depth))
             }
             (InterventionStep::Reopening, Answer::Cluster(cluster)) => self.reopened(&cluster),
+            (InterventionStep::Reading, Answer::Failed(failure))
+                if failure.code == Some(Code::DENIED)
+                    && self.depth == Depth::Versions
+                    && matches!(self.command, Command::Stop { .. }) =>
+            {
+                self.depth = Depth::Permitted;
+                self.read()
+            }
             (_, Answer::Failed(failure)) => self.failed(failure),
             (stage, answer) => unreachable!("the shell answered {stage:?} with {answer:?}"),
         }
@@ -271,7 +284,7 @@ impl Intervention {
     }
 
     fn read(&mut self) -> Request {
-        self.ask(InterventionStep::Reading, Request::ReadCluster(Depth::Versions))
+        self.ask(InterventionStep::Reading, Request::ReadCluster(self.depth))
     }
 
     /// Decides from a reading of the cluster. A transaction whose effect is visible was applied, even if its reply was

@@ -11,7 +11,7 @@ use super::reply::{Messages, OutcomeWord, Reply};
 use crate::intervention::{Ending, Refusal};
 use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, Host, Phase, Pin};
-use crate::model::{ClusterVersion, Revision};
+use crate::model::{ClusterVersion, RecordFault, Revision};
 use crate::operation::Failure;
 
 /// The most lagging hosts that are listed individually.
@@ -89,8 +89,9 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         Ending::Stopped {
             already,
             is_reason_kept,
+            state_fault,
             unkept,
-        } => stopped(*already, *is_reason_kept, unkept.as_ref()),
+        } => stopped(*already, *is_reason_kept, state_fault.as_ref(), unkept.as_ref()),
         Ending::Resumed {
             version,
             is_applying,
@@ -142,17 +143,25 @@ fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
     ]
 }
 
-fn stopped(already: bool, is_reason_kept: bool, unkept: Option<&ClusterVersion>) -> Vec<Line> {
+fn stopped(
+    already: bool,
+    is_reason_kept: bool,
+    state_fault: Option<&RecordFault>,
+    unkept: Option<&ClusterVersion>,
+) -> Vec<Line> {
     let done = if already {
         "The cluster is already stopped."
     } else {
         "ALL STOP: no host deploys and no sync runs."
     };
-    let warning = "the reason was not recorded, because the cluster has never been synced";
+    let warning = match state_fault {
+        Some(fault) => format!("the reason was not recorded: {fault}"),
+        None => "the reason was not recorded, because the cluster has never been synced".to_owned(),
+    };
     // If no state stores the previous version, the operator needs it in order to resume.
     let version = unkept.map(|version| format!(" {version}")).unwrap_or_default();
     let mut lines = vec![Line::Text(done.to_owned())];
-    lines.extend((!is_reason_kept).then(|| Line::Warning(warning.to_owned())));
+    lines.extend((!is_reason_kept).then_some(Line::Warning(warning)));
     lines.push(Line::Hint(format!("`treekeeper resume{version}` lifts the stop")));
     lines
 }

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::{Command, Ending, Refusal};
+use crate::code::Code;
 use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StopNote};
 use crate::model::cluster::{FailedDeploy, StateNode};
 use crate::model::secret::masked_text;
@@ -10,7 +11,7 @@ use crate::model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
     utc, write_json,
 };
-use crate::operation::Op;
+use crate::operation::{Failure, Op};
 
 /// The maximum combined length of the reasons of several stops.
 const REASONS_BYTES_MAX: usize = 1_000;
@@ -88,11 +89,21 @@ fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
 /// A second stop may add a reason, but keeps the first stop's author and previous version; without a reason it writes
 /// nothing.
 fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>, cause: Cause) -> Decision {
+    // Only the state could tell where the hosts are, and a stop at another znode would stop nothing.
+    if let (None, Some(fault)) = (&cluster.hosts_node, cluster.state.fault()) {
+        let failure = Failure::new(format!(
+            "{} does not exist, and {fault}; nothing was stopped",
+            cluster.hosts_path
+        ));
+        return Decision::End(Ending::Failed(failure.with_code(Code::STATE_UNREADABLE)));
+    }
+
     let already = is_stopped(cluster);
     let mut state = state_of(cluster);
     let ending = Ending::Stopped {
         already,
         is_reason_kept: state.is_some() || reason.is_none(),
+        state_fault: cluster.state.fault().cloned(),
         unkept: match &state {
             None if !already => cluster.version().ok(),
             _ => None,

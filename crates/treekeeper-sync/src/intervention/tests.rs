@@ -143,6 +143,7 @@ fn ending(ending: &Ending) -> String {
             already,
             is_reason_kept,
             unkept,
+            ..
         } => format!("stopped, already {already}, reason kept {is_reason_kept}, unkept {unkept:?}"),
         Ending::Resumed {
             version, is_applying, ..

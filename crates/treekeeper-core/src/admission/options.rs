@@ -20,9 +20,7 @@ pub fn sync_request(
             .on_drift
             .is_some_and(|asked| asked != OnDrift::Overwrite)
     {
-        return Err(Problem::usage(
-            "--repair overwrites drift, so --on-drift can only be `overwrite`",
-        ));
+        return Err(Problem::repair_must_overwrite());
     }
     let take_over = overrides.take_over.iter().map(|root| managed_root(root));
     Ok(SyncRequest {

@@ -96,6 +96,11 @@ impl Problem {
         .with_hint("check `treekeeper status`, then repeat the action")
     }
 
+    /// Returns the usage error of a repair that is asked to keep drift.
+    pub fn repair_must_overwrite() -> Problem {
+        Problem::usage("--repair overwrites drift, so --on-drift can only be `overwrite`")
+    }
+
     /// Returns an unknown outcome.
     pub fn unknown(message: impl Into<String>) -> Problem {
         Problem::new(Kind::Unknown, message).with_code(Code::OUTCOME_UNKNOWN)

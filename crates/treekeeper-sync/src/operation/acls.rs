@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use super::{Goal, Mode, Operation, OperationStep, Request, Scope};
+use super::{Goal, Operation, OperationStep, Request, Scope};
 use crate::gate::Blocker;
 use crate::model::acl::{ALL, Acl, Identity, READ};
 use crate::model::acl_rules::{AclMode, SELF};
@@ -165,7 +165,7 @@ impl Operation {
 
     /// Returns the secret znodes that a previewed plan overwrites, each of which the real operation would guard.
     fn previewed_secrets<'p>(&self, plan: &'p Plan) -> Vec<&'p ZnodePath> {
-        if self.options.mode == Mode::Apply || self.options.is_comparison {
+        if self.takes_lock() || self.options.is_comparison {
             return Vec::new();
         }
         let (_, sets, _) = plan.parts();

@@ -75,6 +75,8 @@ pub struct ClusterHealth {
     pub ledger: Arc<Ledger>,
     /// The commit of an incomplete sync.
     pub applying: Option<Revision>,
+    /// Whether the daemon is still busy with the sync that wrote the current commit.
+    pub is_deploying: bool,
     /// Why the cluster cannot deploy another commit now, with a message that is safe to print.
     pub trouble: Option<(ClusterBlocker, String)>,
     /// Why the hosts are not known to run the current commit, even if `trouble` is a more serious blocker.
@@ -125,6 +127,7 @@ impl ClusterHealth {
         ClusterHealth {
             ledger,
             applying,
+            is_deploying: false,
             trouble,
             lag,
         }

@@ -275,6 +275,7 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
         (_, Some(cause), _) => of_unavailable(cause),
         (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
+        _ if member.standing.is_deploying => (CommitState::Deploying, "its sync is running".to_owned()),
         _ => of_lag(member.standing.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
     }
 }

@@ -375,6 +375,8 @@ impl ReadingReport {
 
 /// Returns the verdict on the newest deployment, with the unreadable hosts that it waits for.
 fn shown_verdict(observation: &ClusterObservation) -> Option<Verdict> {
+    // Without the state, it is unknown which deployment is the newest.
+    observation.cluster.state.known().ok()?;
     let mut verdict = observation.known_verdicts()?.latest()?.clone();
     if verdict.state == VerdictState::Watching && verdict.failures == 0 && verdict.differs.is_none() {
         verdict.differs = observation.cluster.host_fault_summary();

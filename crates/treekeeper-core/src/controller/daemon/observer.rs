@@ -174,6 +174,7 @@ impl<P: Process> Observer<P> {
                         .iter()
                         .for_each(|commit| known.note_newest(commit, &at));
                     (known.look, known.behind, known.is_unverified) = (None, None, true);
+                    known.is_deploying = true;
                 }
             }
             known.cluster = Some((read, at));

@@ -92,6 +92,7 @@ impl<P: Process> StatusPublisher<P> {
             (None, None) => return,
         };
         if let Ok(Observed::Known(health)) = &mut health {
+            health.is_deploying = known.is_deploying;
             add_poll_blockers(health, known, schedule.syncing);
         }
         membership.promoter.report(&membership.name, health);

@@ -29,6 +29,8 @@ pub struct Observations {
     pub is_unverified: bool,
     /// The long-running task that the daemon is busy with.
     pub busy: Option<Busy>,
+    /// Whether the running task has written a commit, and has not finished its reloads and commands.
+    pub is_deploying: bool,
     /// Whether nothing has succeeded for so long that an operator should be told.
     pub is_stalled: bool,
     /// How many commits the deployed commit is behind the newest.

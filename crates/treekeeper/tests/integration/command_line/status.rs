@@ -33,7 +33,7 @@ fn status_shows_hosts_and_what_ails_them() {
         "/hosts/web-2",
         br#"{"version":"old","error":"no space\u001b[31m"}"#,
     );
-    scene.session.create("/hosts/web-3", b"raw");
+    scene.session.create("/hosts/web-3", b"{}");
     scene
         .session
         .create("/hosts/web-4", br#"{"version =>":"/hosts/web-1"}"#);

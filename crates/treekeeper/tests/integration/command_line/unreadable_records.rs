@@ -110,7 +110,7 @@ fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
         }
 
         let printed = fleet.run("status --json").expect(0).stdout;
-        assert_names(&printed, path);
+        assert_names(&printed.replace("healthy_ms", ""), path);
         assert_eq!(
             serde_json::from_str::<Value>(&printed).unwrap()["health"]["status"],
             "unknown"

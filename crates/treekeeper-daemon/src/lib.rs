@@ -14,11 +14,11 @@ use treekeeper_app::{git, http, runtime};
 #[cfg(feature = "agent")]
 pub mod agent;
 #[cfg(feature = "serve")]
-pub mod controller;
-#[cfg(feature = "serve")]
 pub mod daemon;
 #[cfg(feature = "serve")]
 pub mod notifier;
 #[cfg(feature = "serve")]
 pub mod server;
 pub mod service_manager;
+#[cfg(feature = "serve")]
+pub mod supervisor;

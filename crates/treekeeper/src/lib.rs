@@ -7,6 +7,6 @@ pub use treekeeper_app::{app, engine, git, http, progress, zk};
 #[cfg(feature = "agent")]
 pub use treekeeper_daemon::agent;
 #[cfg(feature = "serve")]
-pub use treekeeper_daemon::{controller, daemon, server};
+pub use treekeeper_daemon::{daemon, server, supervisor};
 
 pub mod cli;

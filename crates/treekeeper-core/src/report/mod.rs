@@ -4,57 +4,28 @@
 //! receives the result. Only this module and `explain` name commands and flags; colours, folding and streams are up to
 //! the shell. Programs read the types through serde; printed JSON has sorted keys.
 
-pub mod acl_rules;
-pub mod activity;
-pub mod audit;
-mod backup;
-pub mod blame;
-pub mod blockers;
-pub mod capture;
-pub mod check;
-pub mod conclusion;
-pub mod diagnostics;
-pub mod drift;
-pub mod ending;
-pub mod exit;
-pub mod exposure;
-pub mod files;
-pub mod findings;
-pub mod fleet;
-pub mod fleet_action;
-pub mod fleet_plan;
-pub mod follow_up;
-pub mod hardening;
-pub mod hint;
-pub mod history;
-pub mod hosts;
-pub mod interventions;
-pub mod line;
-pub mod lock;
-pub mod markdown;
-pub mod masked_plan;
-pub mod owed;
-pub mod page;
-pub mod plan;
-mod preview;
-pub mod problem;
-pub mod progress;
+mod checks;
+mod cluster;
+mod outcomes;
+mod output;
+mod plans;
 pub mod published;
-pub mod reading;
-pub mod recovery;
-pub mod reply;
-pub mod sarif;
-pub mod shapes;
-pub mod snapshot;
+mod stages;
 pub mod status;
-pub mod steps;
-pub mod summary;
-pub mod times;
-pub mod znode;
 
 use jiff::Timestamp;
 
-pub use line::{Line, Word};
+pub use checks::{acl_rules, capture, diagnostics, exposure, files, findings, hardening, sarif};
+pub use cluster::{
+    activity, blame, drift, history, hosts, lock, owed, reading, recovery, snapshot, times, znode,
+};
+pub use outcomes::{
+    audit, blockers, check, conclusion, ending, follow_up, interventions, problem, steps, summary,
+};
+pub use output::line::{Line, Word};
+pub use output::{exit, hint, line, page, reply, shapes};
+pub use plans::{markdown, masked_plan, plan};
+pub use stages::{fleet, fleet_action, fleet_plan, progress};
 pub use treekeeper_sync::remedies::{self, Command};
 
 /// Returns `1 file`, `2 files`.

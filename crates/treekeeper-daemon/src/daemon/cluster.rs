@@ -1,4 +1,4 @@
-//! The thread of one cluster: its controller, its notifier and its log.
+//! The thread of one cluster: its supervisor, its notifier and its log.
 //!
 //! Comparing a large tree keeps a thread busy, and must not delay another cluster.
 
@@ -10,9 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::Log;
 use crate::app::{Problem, settings};
-use crate::controller::{Cluster, Daemon, Handle, Reader, Settings};
 use crate::engine::CacheClient;
 use crate::notifier::{NotifierSettings, notify};
+use crate::supervisor::{Cluster, Daemon, Handle, Reader, Settings};
 
 /// The same stack size as the main thread's.
 const STACK_BYTES: usize = 8 * 1024 * 1024;

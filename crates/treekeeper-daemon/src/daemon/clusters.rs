@@ -11,7 +11,7 @@ use super::Log;
 use super::cluster::Running;
 use super::configured::LoadedConfiguration;
 use crate::app::Problem;
-use crate::controller::{Fleet, GitMetrics};
+use crate::supervisor::{Fleet, GitMetrics};
 
 /// The threads and tasks that run the clusters of a daemon.
 pub(super) struct Clusters<'a> {

@@ -14,9 +14,9 @@ use crate::app::repository::Repository;
 use crate::app::settings::fleet_settings::FleetSettings;
 use crate::app::settings::serve::ServeSettings;
 use crate::app::{Problem, settings};
-use crate::controller::{Membership, Peers, Promoter, Settings, Source};
 use crate::notifier::NotifierSettings;
 use crate::server::{Followed, HookSecrets, Hooks, Oidc, Tls};
+use crate::supervisor::{Membership, Peers, Promoter, Settings, Source};
 use crate::zk::SessionOptions;
 
 /// The configuration with the flags of `serve` applied.

@@ -1,4 +1,4 @@
-//! Assembles `serve`: a source for each branch, a controller and a notifier for each cluster, and one HTTP server.
+//! Assembles `serve`: a source for each branch, a supervisor and a notifier for each cluster, and one HTTP server.
 //!
 //! This module prints nothing: its caller supplies a [`Log`].
 
@@ -18,10 +18,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::app::Problem;
 use crate::app::files::changed_files::ChangedFiles;
-use crate::controller::Notice;
 use crate::runtime::Tokio;
 use crate::server::{self, Server};
 use crate::service_manager;
+use crate::supervisor::Notice;
 use clusters::Clusters;
 use reload::Reloader;
 

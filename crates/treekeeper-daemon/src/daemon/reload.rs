@@ -15,10 +15,10 @@ use crate::app::files::changed_files::ChangedFiles;
 use crate::app::settings::Settings;
 use crate::app::settings::notify::Recipient;
 use crate::app::settings::principals::Principals;
-use crate::controller::{Fleet, Note};
 use crate::notifier::NotifierSettings;
 use crate::server::{HookRules, Oidc, ServerConfig};
 use crate::service_manager;
+use crate::supervisor::{Fleet, Note};
 
 /// The parts of the daemon that a reload updates.
 pub(super) struct Reloader<'a> {

@@ -1,6 +1,6 @@
 //! Sends notifications to people and forges, based on the daemon's published status.
 //!
-//! The notifier reads the controller's published status, and writes nothing but the outbox. `core::notification`
+//! The notifier reads the supervisor's published status, and writes nothing but the outbox. `core::notification`
 //! decides which events are new and how a response is classified. Each recipient is sent one message at a time, and
 //! none of them waits for another; the daemon waits for none.
 
@@ -24,9 +24,9 @@ use treekeeper_core::report::status::Condition;
 use treekeeper_core::report::hint::Invocation;
 
 use crate::app::settings::notify::{Channel, Recipient};
-use crate::controller::{Handle, Note, Snapshot};
 use crate::http::{Authorities, Client};
 use crate::progress::NOTE;
+use crate::supervisor::{Handle, Note, Snapshot};
 use crate::zk::{SessionOptions, ZkError};
 use sent::SendResult;
 use store::Store;

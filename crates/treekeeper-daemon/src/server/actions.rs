@@ -16,7 +16,7 @@ use super::{RequestContext, answer};
 use crate::app::Problem;
 use crate::app::promotion::grant::UnresolvedCommitRequest;
 use crate::app::service::check_action;
-use crate::controller::Submitted;
+use crate::supervisor::Submitted;
 
 /// The id of an action, attached to the response for the page that follows.
 #[derive(Clone, Debug)]

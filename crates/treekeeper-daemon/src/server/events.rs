@@ -12,7 +12,7 @@ use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::{RequestContext, ServerConfig, answer};
-use crate::controller::{Changes, Topic};
+use crate::supervisor::{Changes, Topic};
 use treekeeper_core::controller::signal::Receiver;
 
 /// The maximum number of concurrent streams; the remaining connections are reserved for queries and actions.

@@ -32,7 +32,7 @@ use crate::app::promotion::grant::{
 use crate::app::service::SyncPreview;
 use crate::app::service::several::FleetAction;
 use crate::app::{Kind, Problem};
-use crate::controller::{Cluster, Submitted};
+use crate::supervisor::{Cluster, Submitted};
 
 /// The hint for a caller who lacks a role in one of the stages of a request.
 const ONE_STAGE: &str = "pass `--stage NAME` to act on one stage";

@@ -18,7 +18,7 @@ use treekeeper_core::report::hosts::HostState;
 use treekeeper_core::report::status::{ClusterStatus, Condition};
 
 use super::{Hooks, stage_metrics};
-use crate::controller::{DaemonMetrics, GitMetrics, Snapshot};
+use crate::supervisor::{DaemonMetrics, GitMetrics, Snapshot};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 

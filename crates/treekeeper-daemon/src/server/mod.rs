@@ -1,6 +1,6 @@
 //! The daemon's HTTP server: the dashboard, health checks, metrics, the API, and webhooks.
 //!
-//! The server uses only the controller's [`Handle`] and [`Reader`], and reports; it never accesses ZooKeeper or git. It
+//! The server uses only the supervisor's [`Handle`] and [`Reader`], and reports; it never accesses ZooKeeper or git. It
 //! changes a cluster only by forwarding an authorized caller's action. A verified webhook only triggers a fetch, and
 //! its payload chooses nothing else.
 
@@ -49,7 +49,7 @@ use treekeeper_core::access::Tokens;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::hint::{Invocation, Scope};
 
-use crate::controller::{Changes, Cluster, Fleet, Handle, Reader};
+use crate::supervisor::{Changes, Cluster, Fleet, Handle, Reader};
 
 use gate::Peer;
 use limits::Limiter;

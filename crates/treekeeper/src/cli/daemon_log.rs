@@ -12,7 +12,7 @@ use treekeeper_core::report::drift::{Drift, UnknownDrift};
 use treekeeper_core::report::{Command, Line, ending, follow_up, summary};
 
 use super::say;
-use crate::controller::Notice;
+use crate::supervisor::Notice;
 
 /// A printer of the daemon's notices that suppresses repetitions.
 pub struct DaemonLog {

@@ -11,7 +11,7 @@ use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
 use treekeeper::app::config::Overrides;
 use treekeeper::app::settings::Settings as Configuration;
-use treekeeper::controller::{Daemon, Handle, Settings};
+use treekeeper::supervisor::{Daemon, Handle, Settings};
 use treekeeper_core::action::{
     Action, ActionRequest, HealBody, PauseBody, ResumeBody, RollbackBody, SyncBody,
 };

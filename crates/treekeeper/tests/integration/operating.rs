@@ -56,7 +56,7 @@ fn every_command_of_the_page_on_ci_does_what_the_page_says() {
 const ELSEWHERE: [(&str, &str); 6] = [
     (
         "make demo",
-        "crates/treekeeper/tests/integration/command_line/demo.rs",
+        "crates/treekeeper/tests/integration/command_line/program/demo.rs",
     ),
     ("cargo test", "scripts/test"),
     ("make test", "scripts/test"),

@@ -94,7 +94,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
         "treekeeper-daemon",
         &[
             ("service_manager", 3),
-            ("controller", 6),
+            ("supervisor", 6),
             ("agent", 6),
             ("notifier", 7),
             ("server", 7),

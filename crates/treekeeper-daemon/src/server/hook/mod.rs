@@ -22,8 +22,8 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
 
 use super::{RequestContext, answer};
-use crate::controller::Note;
 use crate::progress::NOTE;
+use crate::supervisor::Note;
 use payload::PushTarget;
 use signature::Verifier;
 

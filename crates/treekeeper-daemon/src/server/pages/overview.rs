@@ -27,9 +27,9 @@ use super::hosts::{rank, since, tone};
 use super::orders::ActionForm;
 use super::recovery::{Recovery, RecoveryStep};
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show};
-use crate::controller::Snapshot;
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
+use crate::supervisor::Snapshot;
 
 /// The maximum number of hosts on the page; hosts that need attention come first.
 const HOSTS_MAX: usize = 10;

@@ -18,8 +18,8 @@ use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::cli::{hints, reply, say};
-use crate::controller::Notice;
 use crate::daemon::{self, Configuration, LoadedConfiguration, Log};
+use crate::supervisor::Notice;
 
 /// How long the daemon may take to finish the transaction in flight, release the lock and close the session.
 const ENDING_MAX: Duration = Duration::from_secs(10);

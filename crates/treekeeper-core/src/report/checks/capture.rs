@@ -1,0 +1,190 @@
+//! The report of `capture`: the drift that was written to the working copy, and the drift that was skipped.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::capture::{Capture, DriftedZnode};
+use crate::model::{file_path, listed, printable};
+use crate::report::counted;
+use crate::report::line::Line;
+
+/// The most znodes that one warning names.
+const NAMED_MAX: usize = 20;
+
+/// The result of a capture. File paths are relative to the top of the clone.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct CaptureReport {
+    /// The deployed commit that the live tree was compared with.
+    pub revision: String,
+    /// Whether no file was written.
+    pub dry_run: bool,
+    pub captured: Vec<CapturedZnode>,
+    pub skipped: Vec<SkippedZnode>,
+    pub files: Vec<EditedFile>,
+    /// The `create_only` znodes that differ from their files; only a capture of their own path takes them.
+    pub create_only: Vec<String>,
+    /// The znodes of the files that were not compared, because they are ignored.
+    pub ignored: Vec<String>,
+}
+
+/// A znode whose drift is captured in the working copy.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct CapturedZnode {
+    pub path: String,
+    /// The kind of drift: `created`, `changed` or `deleted`.
+    pub drift: &'static str,
+    /// Empty if the working copy had the change already.
+    pub files: Vec<String>,
+}
+
+/// A znode whose drift is not captured.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct SkippedZnode {
+    pub path: String,
+    pub drift: &'static str,
+    /// `conflict`, `invalid` or `inexpressible`.
+    pub cause: &'static str,
+    pub reason: String,
+}
+
+/// A file that was written or deleted.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct EditedFile {
+    /// Relative to the top of the clone.
+    pub file: String,
+    pub deleted: bool,
+    /// Whether the file contains values that plans mask as secrets.
+    pub secrets: bool,
+    /// Whether `git add` would ignore the file.
+    pub ignored: bool,
+}
+
+/// Returns the warning about a written file that contains secrets.
+pub fn secret_warning(file: &str) -> String {
+    format!(
+        "{} contains something that looks like a secret; check it before you commit it",
+        printable(file)
+    )
+}
+
+impl CaptureReport {
+    /// Returns the report of a capture whose file paths are relative to `directory`.
+    pub fn new(
+        capture: &Capture,
+        drift: &[DriftedZnode],
+        directory: &str,
+        revision: String,
+    ) -> CaptureReport {
+        let name = |file: &String| file_path::below(directory, file);
+        let word = |it: &DriftedZnode| match (&it.deployed, &it.live) {
+            (None, _) => "created",
+            (_, None) => "deleted",
+            _ => "changed",
+        };
+        let captured = drift.iter().filter_map(|it| {
+            let files = capture.captured.get(&it.path)?;
+            Some(CapturedZnode {
+                path: it.path.as_str().to_owned(),
+                drift: word(it),
+                files: files.iter().map(name).collect(),
+            })
+        });
+        let skipped = drift.iter().filter_map(|it| {
+            let reason = capture.skipped.get(&it.path)?;
+            Some(SkippedZnode {
+                path: it.path.as_str().to_owned(),
+                drift: word(it),
+                cause: reason.word(),
+                reason: reason.to_string(),
+            })
+        });
+        let files = capture.files.iter().map(|(file, bytes)| EditedFile {
+            file: name(file),
+            deleted: bytes.is_none(),
+            secrets: capture.secret_files.contains(file),
+            ignored: false,
+        });
+        CaptureReport {
+            revision,
+            dry_run: false,
+            captured: captured.collect(),
+            skipped: skipped.collect(),
+            files: files.collect(),
+            create_only: Vec::new(),
+            ignored: Vec::new(),
+        }
+    }
+
+    /// Returns a line for each captured znode with its files, and a summary.
+    pub fn text(&self) -> String {
+        if self.captured.is_empty() && self.skipped.is_empty() {
+            if !self.create_only.is_empty() || !self.ignored.is_empty() {
+                return "Nothing to capture, apart from the znodes that [ownership] leaves to applications.\n".to_owned();
+            }
+            return format!(
+                "Nothing to capture: the live tree matches {:.12}.\n",
+                self.revision
+            );
+        }
+        let line = |znode: &CapturedZnode| {
+            let edited = |file: &&String| self.files.binary_search_by(|it| it.file.cmp(file)).is_ok();
+            let files: Vec<&str> = znode.files.iter().filter(edited).map(String::as_str).collect();
+            let files = match (znode.files.is_empty(), files.is_empty()) {
+                (true, _) => " (already in the working copy)".to_owned(),
+                (_, true) => String::new(),
+                _ => format!(" ({})", files.join(", ")),
+            };
+            format!(
+                "{}\n",
+                printable(&format!("{} {}{files}", znode.drift, znode.path))
+            )
+        };
+        let verb = if self.dry_run { "Would capture" } else { "Captured" };
+        let (znodes, files) = (
+            counted(self.captured.len(), "znode"),
+            counted(self.files.len(), "file"),
+        );
+        self.captured.iter().map(line).collect::<String>() + &format!("{verb} {znodes} in {files}.\n")
+    }
+
+    /// Returns the warnings about files, and about each znode that is not captured.
+    pub fn warnings(&self) -> Vec<Line> {
+        let secrets = self
+            .files
+            .iter()
+            .filter(|it| it.secrets)
+            .map(|it| secret_warning(&it.file));
+        let ignored = self.files.iter().filter(|it| it.ignored);
+        let ignored = ignored.map(|it| {
+            format!(
+                "git ignores {}: add it with `git add --force`",
+                printable(&it.file)
+            )
+        });
+        let skipped = self.skipped.iter().map(|it| {
+            let SkippedZnode {
+                path, drift, reason, ..
+            } = it;
+            printable(&format!("{path} was {drift}, but cannot be captured: {reason}")).into_owned()
+        });
+        let owned = [
+            (
+                &self.create_only,
+                "these create_only znodes differ from their files; to capture one, give its path",
+            ),
+            (
+                &self.ignored,
+                "these znodes of the files are ignored, and were not compared",
+            ),
+        ];
+        let owned = owned.into_iter().filter(|(paths, _)| !paths.is_empty());
+        let owned = owned
+            .map(|(paths, what)| printable(&format!("{what}: {}", listed(paths, NAMED_MAX))).into_owned());
+        secrets
+            .chain(ignored)
+            .chain(skipped)
+            .chain(owned)
+            .map(Line::Warning)
+            .collect()
+    }
+}

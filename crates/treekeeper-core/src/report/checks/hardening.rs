@@ -1,0 +1,246 @@
+//! The result of `acl harden`: the ACLs that treekeeper's own znodes should have, and which of them differ.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
+use crate::model::hardening::{Hardening, HardeningArea};
+use crate::model::{ZnodePath, listed, printable};
+use crate::report::counted;
+
+/// The most identities or znodes that a line names.
+const NAMED_MAX: usize = 5;
+
+/// The hardening of one cluster; safe to print.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct HardeningReport {
+    /// The identities of the syncers, without the hashes of digests.
+    pub syncers: Vec<String>,
+    pub agents: Vec<String>,
+    pub readers: Vec<String>,
+    pub areas: Vec<AreaReport>,
+    /// The directories that hardening creates, and that do not exist.
+    pub missing: Vec<String>,
+    /// The znodes whose ACLs differ, or cannot be read.
+    pub differing: Vec<Difference>,
+    /// The number of znodes that `--apply` has created or changed; null without it.
+    pub changed: Option<usize>,
+    /// Remaining risks, such as in the ACL of `/`, which is never changed.
+    pub advice: Vec<String>,
+}
+
+/// A group of znodes with the same ACL. Syncers have every permission.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct AreaReport {
+    pub name: String,
+    /// The permissions of agents, as letters from `cdrwa`.
+    pub agents: String,
+    pub readers: String,
+    /// The number of znodes in the group.
+    pub znodes: usize,
+    /// The number of znodes in the group whose ACLs differ.
+    pub differing: usize,
+}
+
+/// A znode whose ACL differs from the hardened ACL.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct Difference {
+    pub path: String,
+    /// The ACL entries that the znode should not have; null if its ACL cannot be read.
+    pub excess: Option<Vec<String>>,
+    /// The ACL entries that the znode lacks.
+    pub lacking: Vec<String>,
+}
+
+impl HardeningReport {
+    /// Compares the ACLs of the covered znodes, each `None` if it cannot be read, with the configured ones.
+    pub fn of<'a>(
+        hardening: &Hardening,
+        hosts: &ZnodePath,
+        znodes: impl Iterator<Item = (&'a ZnodePath, HardeningArea, Option<&'a Acl>)>,
+    ) -> HardeningReport {
+        let areas = HardeningArea::ALL.map(|area| {
+            let (agents, readers) = area.permissions();
+            let report = AreaReport {
+                name: name(area, hosts),
+                agents: letters(agents),
+                readers: letters(readers),
+                znodes: 0,
+                differing: 0,
+            };
+            (area, (hardening.acl(area), report))
+        });
+        let (mut areas, mut differing) = (BTreeMap::from(areas), Vec::new());
+        for (path, area, live) in znodes {
+            let Some((wanted, report)) = areas.get_mut(&area) else {
+                continue;
+            };
+            report.znodes += 1;
+            if !live.is_some_and(|live| live.is_same_as(wanted)) {
+                report.differing += 1;
+                let known: Vec<Identity> = wanted.grants().map(|(identity, _)| identity).collect();
+                let live = live.map(|live| live.completed(&known));
+                differing.push(Difference {
+                    path: printable(path.as_str()).into_owned(),
+                    excess: live.as_ref().map(|live| live.beyond(wanted).labels()),
+                    lacking: live.map(|live| wanted.beyond(&live).labels()).unwrap_or_default(),
+                });
+            }
+        }
+        let labels = |all: &[Identity]| all.iter().map(|it| printable(&it.label()).into_owned()).collect();
+        HardeningReport {
+            syncers: labels(&hardening.syncers),
+            agents: labels(&hardening.agents),
+            readers: labels(&hardening.readers),
+            areas: areas.into_values().map(|(_, report)| report).collect(),
+            missing: Vec::new(),
+            differing,
+            changed: None,
+            advice: Vec::new(),
+        }
+    }
+
+    /// Returns whether every znode exists and has its ACL.
+    pub fn is_hardened(&self) -> bool {
+        self.missing.is_empty() && self.differing.is_empty()
+    }
+
+    /// Returns the first znodes that are missing or differ, as a list in a sentence.
+    pub fn unhardened(&self) -> String {
+        let all = self.differing.iter().map(|it| &it.path).chain(&self.missing);
+        listed(&all.collect::<Vec<_>>(), NAMED_MAX)
+    }
+
+    /// Returns the principals, the table of areas, the differences and a summary.
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        for (role, all) in [
+            ("Syncers", &self.syncers),
+            ("Agents", &self.agents),
+            ("Readers", &self.readers),
+        ] {
+            let named = if all.is_empty() {
+                "none".to_owned()
+            } else {
+                listed(all, NAMED_MAX)
+            };
+            text += &format!("{:9}{named}\n", format!("{role}:"));
+        }
+        let width = self.areas.iter().map(|it| it.name.len()).max().unwrap_or(0);
+        text += &format!("\n{:width$}  SYNCERS  AGENTS  READERS  DIFFERING\n", "ZNODES");
+        for AreaReport {
+            name,
+            agents,
+            readers,
+            znodes,
+            differing,
+        } in &self.areas
+        {
+            let [agents, readers] = [agents, readers].map(|it| if it.is_empty() { "-" } else { it });
+            text += &format!("{name:width$}  cdrwa    {agents:6}  {readers:7}  {differing} of {znodes}\n");
+        }
+        text + "\n" + &self.differences() + &self.summary() + "\n"
+    }
+
+    /// Returns each entry that is removed or added, with the znodes that it concerns.
+    fn differences(&self) -> String {
+        let mut entries: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for Difference {
+            path,
+            excess,
+            lacking,
+        } in &self.differing
+        {
+            let removed = excess.iter().flatten().map(|it| format!("- {it}"));
+            let hidden = excess
+                .is_none()
+                .then(|| "? no permission to read the ACL".to_owned());
+            for entry in removed
+                .chain(lacking.iter().map(|it| format!("+ {it}")))
+                .chain(hidden)
+            {
+                entries.entry(entry).or_default().push(path);
+            }
+        }
+        let lines = entries
+            .iter()
+            .map(|(entry, paths)| format!("{entry} on {}\n", listed(paths, 1)));
+        let mut text: String = lines
+            .chain(self.missing.iter().map(|path| format!("+ {path}\n")))
+            .collect();
+        text.extend((!text.is_empty()).then_some('\n'));
+        text
+    }
+
+    /// Returns the result in one sentence.
+    pub fn summary(&self) -> String {
+        let (missing, differing) = (
+            counted(self.missing.len(), "znode"),
+            counted(self.differing.len(), "ACL"),
+        );
+        match self.changed {
+            None if !self.is_hardened() => {
+                format!("Not hardened: {missing} to create, {differing} to change.")
+            }
+            Some(changed) if !self.is_hardened() => {
+                format!(
+                    "Not hardened: {} changed, {differing} left.",
+                    counted(changed, "znode")
+                )
+            }
+            None | Some(0) => "The cluster is hardened.".to_owned(),
+            Some(changed) => format!("Hardened: {} created or changed.", counted(changed, "znode")),
+        }
+    }
+}
+
+fn name(area: HardeningArea, hosts: &ZnodePath) -> String {
+    let name = match area {
+        HardeningArea::Hosts => &printable(hosts.as_str()),
+        HardeningArea::AgentLocks => "/agent-locks, /role-locks",
+        HardeningArea::Lock => "the cluster lock",
+        HardeningArea::Own => "/treekeeper",
+        HardeningArea::Shared => "/treekeeper/{state,roster,slots}",
+        HardeningArea::Audit => "/treekeeper/audit",
+        HardeningArea::Backups => "/treekeeper/backups",
+        HardeningArea::Copies => "the copies in backups",
+        HardeningArea::Principals => "/treekeeper/principals",
+    };
+    name.to_owned()
+}
+
+/// Returns the risks in the ACL of `/`, which is `None` if it cannot be read. `absent` has our top-level znodes that do not
+/// exist.
+pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) -> Vec<String> {
+    let Some(root) = root else {
+        return vec![
+            "the ACL of / cannot be read, so it is unknown who can delete top-level znodes".to_owned(),
+        ];
+    };
+    let needed = CREATE | DELETE | READ;
+    let lacks = |it: &&Identity| root.granted_to(std::slice::from_ref(it)) & needed != needed;
+    let lacking: Vec<String> = syncers
+        .iter()
+        .filter(lacks)
+        .map(|it| printable(&it.label()).into_owned())
+        .collect();
+    let open = (root.anonymous_permissions() & (DELETE | ADMIN) != 0).then(|| {
+        "the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, and create it \
+         again with another ACL; keep `d` and `a` there for the syncers and the applications that need them"
+            .to_owned()
+    });
+    let closed = (!lacking.is_empty()).then(|| {
+        format!(
+            "the ACL of / does not give `cdr` to {}, which syncs need for top-level znodes",
+            listed(&lacking, NAMED_MAX)
+        )
+    });
+    let can_create = open.is_none() && root.anonymous_permissions() & CREATE != 0 && !absent.is_empty();
+    let squatted = can_create.then(|| {
+        let absent = printable(&absent.join(" and ")).into_owned();
+        format!("the ACL of / lets anyone create {absent}, and so hold up deploys; give `c` there only to the applications that need it")
+    });
+    open.into_iter().chain(squatted).chain(closed).collect()
+}

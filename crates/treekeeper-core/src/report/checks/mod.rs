@@ -1,0 +1,10 @@
+//! The reports of the commands that check files, ACLs and servers, and of `capture`.
+
+pub mod acl_rules;
+pub mod capture;
+pub mod diagnostics;
+pub mod exposure;
+pub mod files;
+pub mod findings;
+pub mod hardening;
+pub mod sarif;

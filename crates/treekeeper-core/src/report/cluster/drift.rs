@@ -1,0 +1,174 @@
+//! The drift of the live tree from the deployed commit, and the commit that serves as the baseline.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Serialize, Serializer};
+
+use crate::model::Revision;
+use crate::model::cluster::{ClusterReading, Meaning};
+use crate::operation::{Outcome, Receipt};
+use crate::plan::Counts;
+use crate::report::and_acls;
+
+/// The measured drift of the live tree from the deployed commit.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "Option<DriftCounts>")]
+pub enum Drift {
+    /// The number of znodes that differ.
+    Known(Counts),
+    Unknown(UnknownDrift),
+}
+
+/// Why the difference between the live tree and the deployed commit is unknown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UnknownDrift {
+    /// No comparison has run yet.
+    NotCompared,
+    /// A sync has batches left.
+    Incomplete,
+    NothingDeployed,
+    /// There is no repository that could hold the commit.
+    NoRepository,
+    /// The commit would be refused.
+    Unplannable,
+    /// Reading failed for this reason; safe to print.
+    Failed(String),
+}
+
+impl fmt::Display for UnknownDrift {
+    /// Writes the end of a sentence.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            UnknownDrift::NotCompared => "the tree has not been compared yet",
+            UnknownDrift::Incomplete => "a sync is incomplete",
+            UnknownDrift::NothingDeployed => "no commit is deployed",
+            UnknownDrift::NoRepository => "no repository is configured (--url)",
+            UnknownDrift::Unplannable => "the deployed commit cannot be planned",
+            UnknownDrift::Failed(why) => why,
+        })
+    }
+}
+
+/// The drift counts in the JSON output.
+#[derive(Serialize, JsonSchema)]
+struct DriftCounts {
+    changed: usize,
+    missing: usize,
+    extra: usize,
+    /// The same as `extra`, named after the other client's action. Likewise, `deleted` is the same as `missing`.
+    created: usize,
+    deleted: usize,
+    /// The number of ACLs that differ from their rules, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    acls: Option<usize>,
+}
+
+impl Serialize for Drift {
+    /// Writes the counts; nothing if they are unknown.
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let counts = match self {
+            Drift::Unknown(_) => None,
+            Drift::Known(counts) => Some(DriftCounts {
+                changed: counts.set,
+                missing: counts.create,
+                extra: counts.delete,
+                created: counts.delete,
+                deleted: counts.create,
+                acls: Some(counts.acl).filter(|count| *count > 0),
+            }),
+        };
+        counts.serialize(serializer)
+    }
+}
+
+impl Drift {
+    /// Returns the drift that a plan of the deployed commit shows.
+    pub fn measured(receipt: &Receipt) -> Drift {
+        match (&receipt.outcome, &receipt.plan) {
+            (Outcome::Planned, Some(plan)) => Drift::Known(Counts {
+                acl: plan.acls.differing(),
+                ..plan.counts()
+            }),
+            (Outcome::Failed(failure), _) => Drift::Unknown(UnknownDrift::Failed(failure.message.clone())),
+            _ => Drift::Unknown(UnknownDrift::Unplannable),
+        }
+    }
+
+    /// Returns whether the live tree differs.
+    pub fn is_found(&self) -> bool {
+        matches!(self, Drift::Known(counts) if *counts != Counts::default())
+    }
+
+    /// Returns how many znodes differ, in words.
+    pub fn counted(&self) -> String {
+        match self {
+            Drift::Unknown(reason) => format!("unknown: {reason}"),
+            Drift::Known(counts) => format!(
+                "{} changed, {} missing, {} extra{}",
+                counts.set,
+                counts.create,
+                counts.delete,
+                and_acls(counts.acl)
+            ),
+        }
+    }
+
+    /// Describes the drift and the command that repairs it. `revision` is the deployed commit if a sync would choose
+    /// another.
+    pub(crate) fn reported(&self, revision: Option<&Revision>, is_stopped: bool) -> String {
+        let repair = match self {
+            Drift::Known(_) if !self.is_found() => return "none".to_owned(),
+            Drift::Unknown(_) => String::new(),
+            // Whether a sync changes ACLs depends on the machine that runs it.
+            Drift::Known(counts) if counts.create + counts.set + counts.delete == 0 => {
+                "; `treekeeper diff` shows the ACLs".to_owned()
+            }
+            Drift::Known(_) if is_stopped => "; `treekeeper diff` shows it".to_owned(),
+            Drift::Known(_) => {
+                let revision = revision.map(|commit| format!(" --revision {commit:.12}"));
+                format!(
+                    "; `treekeeper sync --repair{}` repairs it",
+                    revision.unwrap_or_default()
+                )
+            }
+        };
+        self.counted() + &repair
+    }
+}
+
+/// The deployed commit that the live tree is compared with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Compared {
+    pub revision: Revision,
+    /// The commit whose files are read. Under `bump = "tree"` it can be a later one with the same tree, which may ignore
+    /// other znodes.
+    pub source: Revision,
+    /// The settings with which the commit's files were evaluated when it was deployed, if known.
+    pub meaning: Option<Meaning>,
+}
+
+impl Compared {
+    /// Returns the commit that a cluster's live tree is compared with.
+    ///
+    /// # Errors
+    /// Fails if the cluster is between two commits, or has no commit.
+    pub fn of(cluster: &ClusterReading) -> Result<Compared, UnknownDrift> {
+        if cluster.state.is_applying() {
+            return Err(UnknownDrift::Incomplete);
+        }
+        // Hosts run the version in `/hosts`, regardless of the commit that was deployed.
+        let named = cluster.version().ok().and_then(|version| version.revision());
+        let revision = named
+            .or_else(|| cluster.deployed())
+            .ok_or(UnknownDrift::NothingDeployed)?;
+        let current = cluster
+            .current()
+            .filter(|_| cluster.deployed().as_ref() == Some(&revision));
+        Ok(Compared {
+            source: current.unwrap_or_else(|| revision.clone()),
+            revision,
+            meaning: cluster.state.state().and_then(|state| state.meaning.clone()),
+        })
+    }
+}

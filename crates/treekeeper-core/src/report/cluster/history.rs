@@ -1,0 +1,437 @@
+//! The report of `history`: the last deployments, heals and edits, newest first.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::follow_up::FailureLog;
+use crate::model::history::{Entry, HistoryRecord, Kind};
+use crate::model::{listed, printable};
+use crate::report::{and_acls, counted};
+
+/// The deployments in the history.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct HistoryReport {
+    /// Newest first.
+    pub deployments: Vec<Deployment>,
+    /// The numbers of backups whose entries have left the history.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub older_backups: Vec<u64>,
+    /// Why it is unknown which reloads and commands have failed, if ACLs hide that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures_unknown: Option<String>,
+}
+
+/// One entry of the history.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "nearly every entry is known")]
+pub enum Deployment {
+    Known(KnownDeployment),
+    Unreadable {
+        number: u64,
+        /// Why the entry cannot be read; safe to print.
+        unreadable: String,
+    },
+}
+
+/// A readable history entry, with its commit, time and actor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct KnownDeployment {
+    pub number: u64,
+    pub commit: String,
+    /// The previous version in `/hosts`.
+    pub from: Option<String>,
+    /// RFC 3339.
+    pub at: String,
+    pub by: String,
+    pub kind: Kind,
+    /// The number of created znodes.
+    pub created: usize,
+    /// The number of changed znodes.
+    pub changed: usize,
+    /// The number of deleted znodes.
+    pub deleted: usize,
+    /// The number of changed ACLs.
+    #[serde(default)]
+    pub acls: usize,
+    pub duration_ms: i64,
+    /// The time from the deployment until its last host ran it; absent without hosts, or if they did not converge.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub converge_ms: Option<i64>,
+    /// The digest of the plan that would undo the deployment.
+    pub inverse: Option<String>,
+    /// The number of znodes that were backed up.
+    pub saved: usize,
+    /// The number of znodes that were overwritten although their backup failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_saved: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_saved_reason: Option<String>,
+    /// The older backups that were deleted to make room for this backup.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub evicted: Vec<u64>,
+    /// Whether the deployment wrote its backup but did not finish. The counts then come from its plan.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
+    /// The znodes in the backup, if they were requested and the backup is still stored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backup: Vec<SavedZnode>,
+    /// Why reloads or `[[after_sync]]` commands failed after the deployment.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<String>,
+    /// Why the failures are unknown, if ACLs hide them; only for a single entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures_unknown: Option<String>,
+    #[serde(skip)]
+    sync_id: String,
+}
+
+/// A znode in a backup; never its content.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct SavedZnode {
+    pub path: String,
+    pub bytes: usize,
+    /// Whether the operation deleted the znode.
+    pub deleted: bool,
+    /// Whether the backup holds the znode's old ACL rather than its data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub acl: bool,
+}
+
+/// The git metadata of commits, by commit id.
+pub type Commits = BTreeMap<String, CommitReport>;
+
+/// The git metadata of a commit; all fields are safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct CommitReport {
+    /// `NAME <ADDRESS>`.
+    pub author: String,
+    /// The first paragraph of the commit message.
+    pub subject: String,
+    /// The commit date; RFC 3339.
+    pub date: String,
+    /// The signer, if git can verify the signature.
+    pub signer: Option<String>,
+    /// The commit's page on the forge, if the repository is on a server.
+    #[serde(skip)]
+    pub page: Option<String>,
+}
+
+/// The most older backups that are listed by number.
+const OLDER_SHOWN_MAX: usize = 20;
+
+const HEAD: [&str; 7] = ["no", "commit", "when", "kind", "changes", "took", "by"];
+/// The columns of numbers, which are right-aligned.
+const NUMBERS: [usize; 2] = [0, 5];
+
+impl HistoryReport {
+    /// Returns the report of entries that come oldest first.
+    ///
+    /// `converged` is the commit that all hosts run now, and since when.
+    pub fn of(recorded: &[HistoryRecord], mut converged: Option<(String, i64)>) -> HistoryReport {
+        let mut deployments = Vec::new();
+        for one in recorded.iter().rev() {
+            let mut deployment = Deployment::of(one);
+            if let (Deployment::Known(known), Ok(entry)) = (&mut deployment, &one.entry) {
+                if known.is_deployment() {
+                    let own = converged.take().filter(|(commit, _)| *commit == known.commit);
+                    let since = own.map(|(_, at_ms)| at_ms.saturating_sub(one.created_ms));
+                    known.converge_ms = since.filter(|ms| *ms >= 0);
+                }
+                // The earliest record wins: agents that restart later drop out of the figure.
+                converged = entry.from.clone().zip(entry.from_converged_ms).or(converged);
+            }
+            deployments.push(deployment);
+        }
+        HistoryReport {
+            deployments,
+            older_backups: Vec::new(),
+            failures_unknown: None,
+        }
+    }
+
+    /// Returns the report as text for people; `None` without deployments.
+    pub fn text(&self) -> Option<String> {
+        (!self.deployments.is_empty()).then(|| self.table())
+    }
+
+    fn table(&self) -> String {
+        let rows: Vec<[String; 7]> = self.deployments.iter().filter_map(Deployment::cells).collect();
+        let width = |column: usize| {
+            let cells = rows.iter().map(|row| row[column].chars().count());
+            cells.chain([HEAD[column].len()]).max().unwrap_or(0)
+        };
+        let widths: Vec<usize> = (0..HEAD.len()).map(width).collect();
+        let head = HEAD.map(str::to_owned);
+        let rows = [&head].into_iter().chain(&rows);
+        let mut text: String = rows.map(|row| line(row, &widths)).collect();
+        for deployment in &self.deployments {
+            match deployment {
+                Deployment::Unreadable { number, unreadable } => {
+                    text.push_str(&format!("(number {number} cannot be read: {unreadable})\n"));
+                }
+                Deployment::Known(known) => {
+                    let number = known.number;
+                    text.extend(known.losses().map(|loss| format!("(number {number} {loss})\n")));
+                    text.extend(
+                        known
+                            .failures
+                            .iter()
+                            .map(|why| format!("(after number {number}, {why})\n")),
+                    );
+                }
+            }
+        }
+        text.extend(
+            self.failures_unknown
+                .iter()
+                .map(|why| format!("(failed reloads are not listed: {why})\n")),
+        );
+        if !self.older_backups.is_empty() {
+            let numbers: Vec<String> = self.older_backups.iter().rev().map(u64::to_string).collect();
+            text.push_str(&format!(
+                "(older backups: {})\n",
+                listed(&numbers, OLDER_SHOWN_MAX)
+            ));
+        }
+        text
+    }
+}
+
+impl KnownDeployment {
+    /// Returns the report of an entry.
+    pub fn of(recorded: &HistoryRecord, entry: &Entry) -> KnownDeployment {
+        KnownDeployment {
+            number: recorded.number,
+            commit: entry.commit.clone(),
+            from: entry.from.clone(),
+            at: entry.at.clone(),
+            by: entry.by.clone(),
+            kind: entry.kind,
+            acls: entry.acls,
+            created: entry.created,
+            changed: entry.changed,
+            deleted: entry.deleted,
+            duration_ms: entry.duration_ms(recorded.created_ms),
+            converge_ms: None,
+            inverse: entry.inverse.clone(),
+            saved: entry.saved,
+            not_saved: Some(entry.not_saved).filter(|count| *count > 0),
+            not_saved_reason: entry.not_saved_reason.clone(),
+            evicted: entry.evicted.clone(),
+            interrupted: entry.interrupted,
+            backup: Vec::new(),
+            failures: Vec::new(),
+            failures_unknown: None,
+            sync_id: entry.sync_id.clone(),
+        }
+    }
+
+    /// Adds the steps that failed after the deployment.
+    pub fn note_failures(&mut self, log: &FailureLog) {
+        self.failures = log.after(&self.sync_id).map(ToString::to_string).collect();
+    }
+
+    /// Returns the heading above the changes, which describes the deployment, its actor and its time.
+    pub fn title(&self) -> String {
+        let (commit, by, at, kind) = (&self.commit, &self.by, &self.at, self.kind_text());
+        let text = if self.is_deployment() {
+            format!("{commit:.12}, deployed by {by} at {at} ({kind})")
+        } else {
+            format!("{kind} by {by} at {at}")
+        };
+        printable(&text).into_owned()
+    }
+
+    /// Returns the lines below the changes.
+    pub fn closing_lines(&self) -> String {
+        [self.sum()]
+            .into_iter()
+            .chain(self.failures.iter().map(|why| format!("Afterwards, {why}.")))
+            .chain(
+                self.failures_unknown
+                    .iter()
+                    .map(|why| format!("Failed reloads are not listed: {why}.")),
+            )
+            .chain(self.losses().map(|loss| format!("It {loss}.")))
+            .chain(self.backup_lines())
+            .map(|line| line + "\n")
+            .collect()
+    }
+
+    /// Describes the znodes that were not backed up and the evicted backups, each as the end of a sentence; safe to
+    /// print.
+    pub fn losses(&self) -> impl Iterator<Item = String> {
+        let reason = printable(self.not_saved_reason.as_deref().unwrap_or_default());
+        let not_saved = self
+            .not_saved
+            .map(|count| format!("made no backup of {}: {reason}", counted(count, "znode")));
+        not_saved
+            .into_iter()
+            .chain(super::backup::evictions(&self.evicted))
+    }
+
+    /// Returns whether the entry deployed its commit.
+    pub fn is_deployment(&self) -> bool {
+        self.kind.is_deployment() && !self.interrupted
+    }
+
+    /// Returns the kind of entry, and whether it is incomplete.
+    pub fn kind_text(&self) -> String {
+        let end = if self.interrupted { " (incomplete)" } else { "" };
+        format!("{}{end}", self.kind.into_str())
+    }
+
+    /// Returns the lines about the backup; safe to print.
+    fn backup_lines(&self) -> Vec<String> {
+        let (number, znodes) = (self.number, counted(self.saved, "znode"));
+        let head = match (self.saved, self.backup.is_empty()) {
+            (0, _) => return Vec::new(),
+            (_, true) => format!("Its backup of {znodes} is no longer stored."),
+            (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` restores:"),
+        };
+        let lines = self.backup.iter().map(|it| {
+            let (path, bytes) = (printable(&it.path), counted(it.bytes, "byte"));
+            let bytes = if it.acl { "ACL" } else { &bytes };
+            format!("  {} {path} ({bytes})", if it.deleted { '-' } else { '~' })
+        });
+        [head].into_iter().chain(lines).collect()
+    }
+
+    /// Formats the duration of the deployment.
+    pub fn took(&self) -> String {
+        took(self.duration_ms)
+    }
+
+    /// Returns the line with the counts, which follows the changes.
+    fn sum(&self) -> String {
+        format!(
+            "{} created, {} changed, {} deleted{} in {}.",
+            self.created,
+            self.changed,
+            self.deleted,
+            and_acls(self.acls),
+            took(self.duration_ms)
+        )
+    }
+}
+
+impl Deployment {
+    fn of(recorded: &HistoryRecord) -> Deployment {
+        let number = recorded.number;
+        match &recorded.entry {
+            Err(reason) => Deployment::Unreadable {
+                number,
+                unreadable: reason.clone(),
+            },
+            Ok(entry) => Deployment::Known(KnownDeployment::of(recorded, entry)),
+        }
+    }
+
+    fn cells(&self) -> Option<[String; 7]> {
+        let Deployment::Known(known) = self else {
+            return None;
+        };
+        let saved = match known.saved {
+            0 => String::new(),
+            saved => format!(", {saved} saved"),
+        };
+        let plain = |text: &str| printable(text).into_owned();
+        Some([
+            known.number.to_string(),
+            plain(&known.commit.chars().take(12).collect::<String>()),
+            plain(&known.at),
+            known.kind_text(),
+            format!(
+                "+{} ~{} -{}{}{saved}",
+                known.created,
+                known.changed,
+                known.deleted,
+                and_acls(known.acls)
+            ),
+            took(known.duration_ms),
+            plain(&known.by),
+        ])
+    }
+}
+
+fn line(row: &[String; 7], widths: &[usize]) -> String {
+    let cell = |(column, text): (usize, &String)| {
+        if NUMBERS.contains(&column) {
+            format!("{text:>width$}", width = widths[column])
+        } else {
+            format!("{text:<width$}", width = widths[column])
+        }
+    };
+    let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
+    format!("{}\n", cells.join("  ").trim_end())
+}
+
+/// Returns `0.04s`, `12.3s` or `7m05s`.
+pub fn took(ms: i64) -> String {
+    match ms {
+        ..10_000 => format!("{}.{:02}s", ms / 1_000, ms % 1_000 / 10),
+        10_000..60_000 => format!("{}.{}s", ms / 1_000, ms % 1_000 / 100),
+        _ => format!("{}m{:02}s", ms / 60_000, ms % 60_000 / 1_000),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_short() {
+        let shown = [0, 45, 1_234, 59_999, 60_000, 425_999].map(took);
+        assert_eq!(shown, ["0.00s", "0.04s", "1.23s", "59.9s", "1m00s", "7m05s"]);
+    }
+
+    #[test]
+    fn the_time_to_converge_comes_from_the_next_entry_or_the_live_hosts() {
+        let recorded = |number: u64, commit: &str, kind: &str, from: &str, converged: Option<i64>| {
+            let entry = serde_json::json!({
+                "schema": 1, "commit": commit, "from": from, "at": "", "by": "", "sync_id": "", "kind": kind,
+                "created": 0, "changed": 0, "deleted": 0, "from_converged_ms": converged,
+            });
+            HistoryRecord {
+                number,
+                created_ms: number as i64 * 1_000,
+                entry: Entry::read(entry.to_string().as_bytes()),
+            }
+        };
+        let history = [
+            recorded(1, "a", "sync", "", None),
+            recorded(2, "a", "repair", "a", Some(1_300)),
+            recorded(3, "b", "sync", "a", Some(1_200)),
+            recorded(4, "a", "rollback", "None", None),
+        ];
+        let times = |live: &str| -> Vec<Option<i64>> {
+            let report = HistoryReport::of(&history, Some((live.to_owned(), 4_050)));
+            let time = |deployment| match deployment {
+                Deployment::Known(known) => known.converge_ms,
+                Deployment::Unreadable { unreadable, .. } => panic!("{unreadable}"),
+            };
+            report.deployments.into_iter().map(time).collect()
+        };
+        assert_eq!(times("a"), [Some(50), None, None, Some(300)]);
+        assert_eq!(times("c"), [None, None, None, Some(300)]);
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_reported_below_the_table() {
+        let strange = HistoryRecord {
+            number: 7,
+            created_ms: 0,
+            entry: Err("its schema is 9, but this release reads 1".to_owned()),
+        };
+        let report = HistoryReport::of(&[strange], None);
+        insta::assert_snapshot!(report.text().unwrap(), @"
+        no  commit  when  kind  changes  took  by
+        (number 7 cannot be read: its schema is 9, but this release reads 1)
+        ");
+        insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
+        assert_eq!(HistoryReport::of(&[], None).text(), None);
+    }
+}

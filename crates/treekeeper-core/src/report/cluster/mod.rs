@@ -1,0 +1,15 @@
+//! The reports on one cluster's hosts, lock, drift, history and znodes.
+
+pub mod activity;
+pub(super) mod backup;
+pub mod blame;
+pub mod drift;
+pub mod history;
+pub mod hosts;
+pub mod lock;
+pub mod owed;
+pub mod reading;
+pub mod recovery;
+pub mod snapshot;
+pub mod times;
+pub mod znode;

@@ -1,0 +1,206 @@
+//! Recovery hints: the next steps after a failed deploy, and the command that lifts each stop, pause or pin.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::model::cluster::{ClusterReading, FailedDeploy};
+use crate::model::pauses::Hold;
+use crate::model::pauses::Pause;
+use crate::model::{ClusterVersion, listed, printable, shell_word, short_version};
+
+/// The most hosts that a sentence names.
+const NAMED_MAX: usize = 5;
+
+/// A commit whose deploy has failed on hosts, or whose failed verdict has stopped the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct FailedDeployReport {
+    pub commit: String,
+    pub hosts: Vec<String>,
+    /// The next steps, the most useful first.
+    pub next_steps: Vec<NextStep>,
+}
+
+/// A command that replaces a failed commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct NextStep {
+    /// `sync` or `rollback`.
+    pub action: String,
+    /// The commit that the command deploys, if known.
+    pub commit: Option<String>,
+    pub text: String,
+    pub command: String,
+}
+
+/// A stop, pause or pin, which holds the cluster or its daemons until it is lifted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct HoldReport {
+    /// `stop`, `hosts`, `sync`, `heal` or `pin`.
+    pub kind: String,
+    /// The subtree of a pause of healing.
+    pub path: Option<String>,
+    pub text: String,
+    /// The command that lifts the hold.
+    pub command: String,
+}
+
+impl FailedDeployReport {
+    /// Returns the report of a failed deploy; `newest` is the tip of the branch, if that is known.
+    pub fn of(failed: &FailedDeploy, newest: Option<&str>) -> FailedDeployReport {
+        let newer = newest.filter(|newest| *newest != failed.commit.as_str());
+        let sync = NextStep {
+            action: "sync".to_owned(),
+            commit: newer.map(str::to_owned),
+            text: match newer {
+                Some(newer) => format!("deploy the newer commit {}", short_version(newer)),
+                None => "push a fix and deploy it".to_owned(),
+            },
+            command: "treekeeper sync --force".to_owned(),
+        };
+        let target = failed.last_good.as_ref().map(|commit| format!("{commit:.12}"));
+        let rollback = NextStep {
+            action: "rollback".to_owned(),
+            commit: failed.last_good.as_ref().map(ToString::to_string),
+            text: format!(
+                "roll back to {}",
+                target.as_deref().unwrap_or("the previous deployment")
+            ),
+            command: format!("treekeeper rollback {} --force", target.as_deref().unwrap_or("1")),
+        };
+        FailedDeployReport {
+            commit: failed.commit.to_string(),
+            hosts: failed.hosts.clone(),
+            next_steps: if newer.is_some() {
+                vec![sync, rollback]
+            } else {
+                vec![rollback, sync]
+            },
+        }
+    }
+
+    /// Adds to each next step that it needs the hosts' znodes that ACLs hide: even `--force` reads every host.
+    pub(crate) fn with_denials(mut self, cluster: &ClusterReading) -> FailedDeployReport {
+        let denied = cluster
+            .host_faults()
+            .into_iter()
+            .filter(|fault| fault.is_denied())
+            .map(|fault| fault.path());
+        let hidden: Vec<_> = denied
+            .filter(|path| path.is_within(cluster.hosts_path.path()))
+            .collect();
+        if !hidden.is_empty() {
+            let names = listed(&hidden, NAMED_MAX);
+            for step in &mut self.next_steps {
+                step.text = format!("make {} readable, then {}", printable(&names), step.text);
+            }
+        }
+        self
+    }
+
+    /// Returns the commit and where it failed, as the end of a sentence.
+    pub fn sentence(&self) -> String {
+        format!("{}, which failed {}", short_version(&self.commit), self.place())
+    }
+
+    fn place(&self) -> String {
+        if self.hosts.is_empty() {
+            "after its sync".to_owned()
+        } else {
+            format!("on {}", listed(&self.hosts, NAMED_MAX))
+        }
+    }
+
+    /// Returns the rows of the failed deploy in a status.
+    pub fn rows(&self) -> Vec<String> {
+        let failed = format!("failed    {} {}", short_version(&self.commit), self.place());
+        let steps = self
+            .next_steps
+            .iter()
+            .map(|step| format!("next      {}", step.sentence()));
+        [failed].into_iter().chain(steps).collect()
+    }
+}
+
+impl NextStep {
+    /// Describes the step and its command.
+    pub fn sentence(&self) -> String {
+        format!("{}: `{}`", self.text, self.command)
+    }
+}
+
+impl HoldReport {
+    /// Returns every hold of a cluster.
+    pub fn all(cluster: &ClusterReading, pauses: &[Pause]) -> Vec<HoldReport> {
+        let version = cluster
+            .hosts_node
+            .as_ref()
+            .and_then(|node| node.version.as_ref().ok());
+        let of_hosts = match version {
+            Some(ClusterVersion::Stop) => {
+                let note = cluster.stop_note().map(|note| format!(" by {}", note.by));
+                Some(HoldReport::new(
+                    "stop",
+                    &format!("ALL STOP{}", note.unwrap_or_default()),
+                    "resume",
+                ))
+            }
+            // The version is also False between the batches of a sync, which only a sync ends.
+            Some(ClusterVersion::Paused) if !cluster.state.is_applying() => Some(HoldReport::new(
+                "hosts",
+                "the hosts, until the next sync",
+                "resume",
+            )),
+            _ => None,
+        };
+        let pin = cluster
+            .pin()
+            .map(|pin| HoldReport::new("pin", &pin.reported(), "unpin"));
+        of_hosts
+            .into_iter()
+            .chain(pin)
+            .chain(pauses.iter().map(HoldReport::of))
+            .collect()
+    }
+
+    /// Returns the hold of a pause.
+    pub fn of(pause: &Pause) -> HoldReport {
+        match &pause.hold {
+            Hold::Hosts => HoldReport::new("hosts", &pause.line(), "resume"),
+            Hold::Sync { .. } => HoldReport::new("sync", &pause.line(), "resume --sync"),
+            Hold::Heal { path: None, .. } => HoldReport::new("heal", &pause.line(), "resume --heal"),
+            Hold::Heal { path: Some(path), .. } => HoldReport {
+                path: Some(path.as_str().to_owned()),
+                ..HoldReport::new(
+                    "heal",
+                    &pause.line(),
+                    &format!("resume --heal {}", shell_word(path.as_str())),
+                )
+            },
+        }
+    }
+
+    fn new(kind: &str, text: &str, command: &str) -> HoldReport {
+        HoldReport {
+            kind: kind.to_owned(),
+            path: None,
+            text: printable(text).into_owned(),
+            command: format!("treekeeper {}", printable(command)),
+        }
+    }
+
+    /// Returns the word for the state of the hold.
+    pub fn word(&self) -> &'static str {
+        match self.kind.as_str() {
+            "stop" => "stopped",
+            "pin" => "pinned",
+            _ => "paused",
+        }
+    }
+
+    /// Returns the row of the hold in a status.
+    pub fn row(&self) -> String {
+        format!("{:<10}{}; `{}` lifts it", self.word(), self.text, self.command)
+    }
+}

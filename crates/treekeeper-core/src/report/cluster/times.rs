@@ -1,0 +1,47 @@
+//! The times at which a commit was seen, deployed, and running on every host.
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::reading::ReadingReport;
+use crate::model::{printable, utc};
+
+/// The times of a commit's milestones, as far as they are known; RFC 3339.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Times {
+    /// When the newest commit was first seen.
+    pub seen: Option<String>,
+    /// When the deployed commit was deployed; safe to print.
+    pub deployed: Option<String>,
+    /// When the last host reported the version that all of them run.
+    pub converged: Option<String>,
+}
+
+impl Times {
+    /// Returns the times of a cluster whose newest commit was first seen at `seen`.
+    pub(crate) fn of(seen: Option<String>, cluster: Option<&ReadingReport>) -> Times {
+        let deployed = cluster.filter(|cluster| cluster.commit.is_some());
+        let deployed = deployed.and_then(|cluster| cluster.state.as_ref());
+        Times {
+            seen,
+            deployed: deployed.map(|state| printable(&state.at).into_owned()),
+            converged: cluster.and_then(converged_at),
+        }
+    }
+}
+
+fn converged_at(cluster: &ReadingReport) -> Option<String> {
+    let is_unproven = cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind);
+    if cluster.stopped || cluster.paused || is_unproven {
+        return None;
+    }
+    let reports = cluster
+        .observation
+        .cluster
+        .hosts
+        .iter()
+        .filter_map(|host| host.modified_ms);
+    let last = Timestamp::from_millisecond(reports.max()?).ok()?;
+    Some(utc(last))
+}

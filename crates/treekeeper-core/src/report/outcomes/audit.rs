@@ -1,0 +1,325 @@
+//! The audit log, which records each action with its requester, time, reason and outcome.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::conclusion::{ActionState, Conclusion};
+use crate::action::ActionRequest;
+use crate::code::Code;
+use crate::model::secret::masked_text;
+use crate::model::{printable, utc};
+use crate::operation::Timestamp;
+use crate::report::exit::Exit;
+use crate::report::reply::{Messages, OutcomeWord, Reply};
+use crate::report::{Line, Word, counted};
+
+/// The most characters of one text in an entry.
+const TEXT_MAX: usize = 1_000;
+/// The most bytes of all messages of an entry, so that a full log stays at about 10 MB in the worst case.
+const MESSAGES_BYTES_MAX: usize = 8_000;
+
+/// The audit entry of one action. Secrets in its texts are masked, but texts read from ZooKeeper are not safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditEntry {
+    pub id: String,
+    /// When the action was requested; RFC 3339.
+    pub at: String,
+    pub by: String,
+    /// The kind of action, such as `stop`.
+    pub action: String,
+    /// A description of the request, including its overrides.
+    pub request: String,
+    pub reason: Option<String>,
+    pub state: ActionState,
+    /// The result, or the reason for the failure, in one sentence.
+    pub result: String,
+    /// RFC 3339.
+    pub finished_at: Option<String>,
+    /// The exit code that the local command has for this outcome.
+    pub exit_code: Option<u8>,
+    /// The commit that the action deployed, or tried to deploy.
+    pub commit: Option<String>,
+    /// The messages that the local command would print.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub messages: Vec<Message>,
+}
+
+/// A line that a command prints.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Message {
+    /// `error`, `refused`, `warning`, `hint` or `note`.
+    pub kind: String,
+    pub code: Option<String>,
+    pub text: String,
+}
+
+/// The audit log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditReport {
+    /// Newest first, without their messages.
+    pub entries: Vec<AuditEntry>,
+    /// How many entries cannot be read.
+    pub unreadable: usize,
+}
+
+/// One action, as JSON output.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ActionReport<'a> {
+    /// The id of the action.
+    pub order: &'a str,
+    pub action: &'a AuditEntry,
+}
+
+/// One action and its messages, as a command prints them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ActionReply<'a> {
+    #[serde(flatten)]
+    action: ActionReport<'a>,
+    #[serde(flatten)]
+    messages: Messages,
+}
+
+impl AuditEntry {
+    /// Returns a pending action of this kind and description.
+    pub fn new(
+        id: &str,
+        at: Timestamp,
+        by: &str,
+        (action, request): (&str, &str),
+        reason: Option<&str>,
+    ) -> AuditEntry {
+        AuditEntry {
+            id: id.to_owned(),
+            at: utc(at),
+            by: cut(by),
+            action: action.to_owned(),
+            request: stored(request),
+            reason: reason.map(stored),
+            state: ActionState::Pending,
+            result: "queued for the leader".to_owned(),
+            finished_at: None,
+            exit_code: None,
+            commit: None,
+            messages: Vec::new(),
+        }
+    }
+
+    /// Returns the pending entry of a request.
+    pub fn of(id: &str, at: Timestamp, request: &ActionRequest) -> AuditEntry {
+        let described = (request.action.audit_name(), &request.action.to_string()[..]);
+        AuditEntry::new(id, at, &request.by, described, request.reason.as_deref())
+    }
+
+    /// Adds the outcome of the action.
+    pub fn concluded(self, conclusion: &Conclusion, at: Timestamp) -> AuditEntry {
+        let mut bytes = 0;
+        let fits = |message: &Message| {
+            bytes += message.text.len();
+            bytes <= MESSAGES_BYTES_MAX
+        };
+        let mut messages: Vec<Message> = conclusion
+            .lines
+            .iter()
+            .map(Message::of)
+            .take_while(fits)
+            .collect();
+        if let more @ 1.. = conclusion.lines.len() - messages.len() {
+            messages.push(Message::of(&Line::Text(format!("and {more} more messages"))));
+        }
+        AuditEntry {
+            state: conclusion.state,
+            result: cut(&conclusion.result),
+            finished_at: Some(utc(at)),
+            exit_code: Some(conclusion.exit as u8),
+            commit: conclusion.commit.clone(),
+            messages,
+            ..self
+        }
+    }
+
+    /// Marks an action that left the queue without a recorded outcome.
+    pub fn lost(self) -> AuditEntry {
+        let text = "the action left the queue without a recorded outcome: the leader may run 0.2.0, or cannot write the audit log";
+        let lines = vec![
+            Line::Problem {
+                word: Word::Error,
+                code: Some(Code::OUTCOME_UNKNOWN),
+                text: text.to_owned(),
+            },
+            Line::Hint("check `treekeeper status` and `treekeeper history`".to_owned()),
+        ];
+        AuditEntry {
+            finished_at: None,
+            ..self.concluded(&Conclusion::new(Exit::Unknown, lines), Timestamp::UNIX_EPOCH)
+        }
+    }
+
+    /// Returns whether the action has not finished yet.
+    pub fn is_pending(&self) -> bool {
+        self.state == ActionState::Pending
+    }
+
+    /// Returns the entry as JSON output.
+    pub fn report(&self) -> ActionReport<'_> {
+        ActionReport {
+            order: &self.id,
+            action: self,
+        }
+    }
+
+    /// Returns the reply that a command prints for the action with `--json`.
+    pub fn reply(&self) -> Reply<ActionReply<'_>> {
+        let outcome = match self.state {
+            ActionState::Pending | ActionState::Succeeded => OutcomeWord::Ok,
+            ActionState::Refused if self.exit_code == Some(Exit::LockHeld as u8) => OutcomeWord::LockHeld,
+            ActionState::Refused => OutcomeWord::Refused,
+            ActionState::Failed => OutcomeWord::Failed,
+            ActionState::Unknown => OutcomeWord::Unknown,
+        };
+        let (messages, codes) = Messages::of(&self.lines());
+        Reply::new(
+            outcome,
+            codes,
+            ActionReply {
+                action: self.report(),
+                messages,
+            },
+        )
+    }
+
+    /// Returns the action's messages; safe to print.
+    pub fn lines(&self) -> Vec<Line> {
+        self.messages.iter().map(Message::line).collect()
+    }
+
+    /// Returns the request, its reason and its result; safe to print.
+    pub fn sentence(&self) -> String {
+        let reason = self.reason.as_ref().map(|reason| format!(" ({reason})"));
+        let text = format!("{}{}: {}", self.request, reason.unwrap_or_default(), self.result);
+        printable(&text).into_owned()
+    }
+
+    /// Formats the entry with its messages; safe to print.
+    pub fn details(&self) -> String {
+        let lines = self.lines();
+        let others = lines.iter().map(Line::text).filter(|text| *text != self.result);
+        self.text()
+            + &others
+                .flat_map(str::lines)
+                .map(|line| format!("  {line}\n"))
+                .collect::<String>()
+    }
+
+    /// Formats the entry as two lines of the log; safe to print.
+    pub fn text(&self) -> String {
+        let head = format!(
+            "{}  {}  {:<9}  {}",
+            self.at,
+            self.id,
+            self.state.into_str(),
+            self.by
+        );
+        format!("{}\n  {}\n", printable(&head), self.sentence())
+    }
+}
+
+impl AuditReport {
+    /// The hint for an id that the log does not have.
+    pub const HINT: &str = "`treekeeper audit` lists the last 1,000";
+
+    /// Returns the sentence about entries that cannot be read, if there are any.
+    pub fn fault(&self) -> Option<String> {
+        (self.unreadable > 0).then(|| {
+            format!(
+                "The audit log has {} that cannot be read.",
+                counted(self.unreadable, "znode")
+            )
+        })
+    }
+}
+
+impl Message {
+    fn of(line: &Line) -> Message {
+        Message {
+            text: cut(line.text()),
+            ..Message::whole(line)
+        }
+    }
+
+    /// Returns the message of a line, without truncating it.
+    pub fn whole(line: &Line) -> Message {
+        let (kind, code) = match line {
+            Line::Problem { word, code, .. } => (word.into_str(), *code),
+            Line::Warning(_) => ("warning", None),
+            Line::Hint(_) => ("hint", None),
+            Line::Text(_) => ("note", None),
+        };
+        Message {
+            kind: kind.to_owned(),
+            code: code.map(|code| code.as_str().to_owned()),
+            text: line.text().to_owned(),
+        }
+    }
+
+    /// Converts the message to a line; safe to print.
+    pub fn line(&self) -> Line {
+        let text = self
+            .text
+            .split('\n')
+            .map(printable)
+            .collect::<Vec<_>>()
+            .join("\n");
+        let code = self.code.as_deref().and_then(Code::find);
+        match self.kind.as_str() {
+            "error" => Line::Problem {
+                word: Word::Error,
+                code,
+                text,
+            },
+            "refused" => Line::Problem {
+                word: Word::Refused,
+                code,
+                text,
+            },
+            "warning" => Line::Warning(text),
+            "hint" => Line::Hint(text),
+            _ => Line::Text(text),
+        }
+    }
+}
+
+/// Prepares a user's text for the log: masks secrets, then truncates.
+fn stored(text: &str) -> String {
+    cut(&masked_text(text))
+}
+
+fn cut(text: &str) -> String {
+    match text.char_indices().nth(TEXT_MAX) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_is_masked_and_bounded_and_says_what_it_left_out() {
+        let at = Timestamp::UNIX_EPOCH;
+        let entry = AuditEntry::new(
+            "7",
+            at,
+            "ada",
+            ("stop", "stop"),
+            Some("\u{1b} leaked password=hunter2"),
+        );
+        let lines = vec![Line::Text("x".repeat(5_000)); 20];
+        let entry = entry.concluded(&Conclusion::new(Exit::Done, lines), at);
+        let json = serde_json::to_string(&entry).unwrap();
+        assert!(json.len() < 10_000 && !json.contains("hunter2"), "{json}");
+        assert_eq!(entry.lines().last().unwrap().text(), "and 13 more messages");
+        assert_eq!(serde_json::from_str::<AuditEntry>(&json).unwrap(), entry);
+        assert!(!entry.text().contains('\u{1b}'));
+    }
+}

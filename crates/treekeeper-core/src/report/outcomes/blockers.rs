@@ -1,0 +1,125 @@
+//! The messages about the blockers of a sync, shared by all output formats.
+
+use crate::code::Code;
+use crate::gate::{Absence, Blocker, MissingHost};
+use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
+use crate::model::{ZnodePath, printable};
+use crate::report::remedies::{Command, sentence};
+
+/// The message about one blocker; its lines are safe to print.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reason {
+    pub code: Code,
+    pub text: String,
+    /// Further lines with details.
+    pub details: Vec<String>,
+}
+
+/// Returns the message of each blocker, in order.
+pub fn reasons(blockers: &[Blocker]) -> Vec<Reason> {
+    let reason = |blocker: &Blocker| Reason {
+        code: blocker.code(),
+        text: blocker.to_string(),
+        details: details(blocker),
+    };
+    blockers.iter().map(reason).collect()
+}
+
+/// Returns the reasons, with the lagging hosts merged into one reason at the front: each has a line of its
+/// own in the log, and there may be hundreds.
+pub fn reasons_with_hosts_counted(blockers: &[Blocker]) -> Vec<Reason> {
+    let (lagging, others): (Vec<Blocker>, Vec<Blocker>) = blockers
+        .iter()
+        .cloned()
+        .partition(|blocker| matches!(blocker, Blocker::NotConverged { .. }));
+    let hosts = lagging.first().map(|first| Reason {
+        code: first.code(),
+        text: match lagging.len() {
+            1 => "1 host has not converged".to_owned(),
+            several => format!("{several} hosts have not converged"),
+        },
+        details: Vec::new(),
+    });
+    hosts.into_iter().chain(reasons(&others)).collect()
+}
+
+/// Returns the hints on how to resolve the blockers, without duplicates.
+pub fn remedies(blockers: &[Blocker], command: Command) -> Vec<String> {
+    let mut said: Vec<String> = Vec::new();
+    for blocker in blockers {
+        let text = sentence(&blocker.remedy(), command);
+        if !said.contains(&text) {
+            said.push(text);
+        }
+    }
+    said
+}
+
+/// Returns a line for each znode with drift, up to a bound.
+fn drifted(paths: &[ZnodePath]) -> Vec<String> {
+    const LISTED_MAX: usize = 100;
+    let listed = paths
+        .iter()
+        .take(LISTED_MAX)
+        .map(|path| printable(path.as_str()).into_owned());
+    let more = paths.len().saturating_sub(LISTED_MAX);
+    listed
+        .chain((more > 0).then(|| format!("and {more} more")))
+        .collect()
+}
+
+/// Returns the details of a blocker: the changes that would be lost, or the failing hosts of a stopped cluster.
+fn details(blocker: &Blocker) -> Vec<String> {
+    match blocker {
+        Blocker::Stopped { hosts, .. } => failing(hosts),
+        Blocker::TooManyDeletes(over) => over.details(),
+        Blocker::NotTakenOver(unnamed) => unnamed.details(),
+        Blocker::Absent(Absence::Missing(hosts)) if hosts.len() > 1 => missing(hosts),
+        Blocker::Drift(paths) if paths.len() > 1 => drifted(paths),
+        Blocker::Conflict(conflicts) => conflicts.sides.clone(),
+        Blocker::Vetoed { output, .. } => output.clone(),
+        Blocker::NotConverged { .. }
+        | Blocker::UnreadHosts { .. }
+        | Blocker::Absent(_)
+        | Blocker::Acl { .. }
+        | Blocker::Withheld(_)
+        | Blocker::Drift(_)
+        | Blocker::NoBackup { .. }
+        | Blocker::History { .. }
+        | Blocker::OtherRepository { .. }
+        | Blocker::OtherMeaning { .. }
+        | Blocker::Pinned { .. }
+        | Blocker::OtherLock { .. }
+        | Blocker::OtherHosts { .. }
+        | Blocker::NoFiles { .. }
+        | Blocker::ConfigsetInUse(_)
+        | Blocker::OtherCluster(_)
+        | Blocker::Protected { .. } => Vec::new(),
+    }
+}
+
+fn missing(hosts: &[MissingHost]) -> Vec<String> {
+    let line = |host: &MissingHost| format!("host {} is {}", host.name, host.absence);
+    cut(hosts.iter().map(line).collect(), "hosts")
+}
+
+/// Returns the first lines, and which command shows the others.
+fn cut(mut lines: Vec<String>, command: &str) -> Vec<String> {
+    let rest = lines.len().saturating_sub(ERRORS_SHOWN_MAX);
+    if rest > 0 {
+        lines.truncate(ERRORS_SHOWN_MAX);
+        lines.push(format!("and {rest} more: `treekeeper {command}` lists them all"));
+    }
+    lines
+}
+
+fn failing(hosts: &[FailingHost]) -> Vec<String> {
+    let line = |host: &FailingHost| {
+        let version = match &host.version {
+            Some(version) => format!("at {}", version.short()),
+            None => "without a version".to_owned(),
+        };
+        format!("host {} {version} reports: {}", host.name, host.error)
+    };
+    cut(hosts.iter().map(line).collect(), "status")
+}

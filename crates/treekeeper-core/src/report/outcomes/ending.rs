@@ -1,0 +1,333 @@
+//! The outcome of an operation with its reasons and codes, as JSON and as text.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::blockers::{Reason, reasons, reasons_with_hosts_counted, remedies};
+use super::check::ServerCheck;
+use super::follow_up;
+use crate::code::Code;
+use crate::gate::Blocker;
+use crate::model::Revision;
+use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
+use crate::plan::saved::StaleItem;
+use crate::reconciler;
+pub use crate::report::cluster::backup::backup;
+use crate::report::diagnostics::{self, NOTHING_WRITTEN};
+use crate::report::exit::Exit;
+use crate::report::line::{self, Line, Word};
+use crate::report::lock::CandidateReport;
+use crate::report::remedies::{Command, sentence};
+use crate::report::reply::{OutcomeWord, SCHEMA};
+use crate::report::snapshot::SnapshotReport;
+use crate::solr::NeededReload;
+
+/// The most stale items that are listed; more would hide the first.
+const STALE_LISTED_MAX: usize = 100;
+
+/// The outcome of an operation and its reasons. For a plan, the reasons are the blockers of a sync.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Ending {
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
+    pub schema: u32,
+    pub outcome: OutcomeWord,
+    /// The reasons, one sentence each.
+    pub reasons: Vec<String>,
+    /// The codes of the reasons for `explain`, each once, sorted.
+    pub codes: Vec<Code>,
+    /// Whether unconverged hosts are the only reason.
+    #[serde(skip)]
+    pub waits_for_hosts: bool,
+    /// Whether only another commit can fix the problem.
+    #[serde(skip)]
+    pub needs_another_commit: bool,
+    /// Warnings, which do not make the operation fail.
+    pub warnings: Vec<String>,
+    /// The Solr collections that need a reload, by configset.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reloads: Vec<NeededReload>,
+    /// The Solr collections that were reloaded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reloaded: Vec<String>,
+    /// The commit that the cluster returned to after a refused reload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rolled_back_to: Option<Revision>,
+    /// Which new znodes are not open to everybody, by ACL.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restricted: Vec<Restricted>,
+    /// The actual or planned backup of overwritten znodes that git cannot restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Backup>,
+    /// The commit, once it was resolved.
+    pub commit: Option<String>,
+    /// Deprecated: the name that 0.1.0 had for `commit`.
+    #[schemars(extend("deprecated" = true))]
+    pub revision: Option<String>,
+    /// The deployed commit, if `/hosts` stays at it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stays_at: Option<String>,
+    /// The result of the server check, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<ServerCheck>,
+    /// The holder of the lock, if the lock is the reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub holder: Option<CandidateReport>,
+    /// The changes since a stale plan was saved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub moved: Option<Vec<StaleItemReport>>,
+    /// The snapshot that was planned over, if it was not the live tree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<SnapshotReport>,
+    /// The working tree that was planned instead of a commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
+    /// A transaction that the tree of a plan includes, if a daemon has planned it; it may include later ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zxid: Option<i64>,
+}
+
+/// One change since a plan was saved.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct StaleItemReport {
+    pub path: String,
+    /// The state that the plan expects.
+    pub expected: String,
+    pub found: String,
+}
+
+impl Ending {
+    /// Returns the outcome of an operation, with secrets masked.
+    pub fn of(receipt: &Receipt) -> Ending {
+        let moved = |moved: &StaleItem| StaleItemReport {
+            path: moved.path.clone(),
+            expected: moved.expected.clone(),
+            found: moved.found.clone(),
+        };
+        Ending {
+            schema: SCHEMA,
+            outcome: word(&receipt.outcome),
+            reasons: sentences(receipt),
+            codes: codes(receipt),
+            waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
+            needs_another_commit: needs_another_commit(&receipt.outcome),
+            warnings: [&receipt.warnings, &receipt.notes]
+                .into_iter()
+                .flatten()
+                .cloned()
+                .chain(follow_up::manual_reloads(receipt))
+                .collect(),
+            reloads: receipt.reloads.clone(),
+            reloaded: receipt.follow_up.reloaded.clone(),
+            rolled_back_to: receipt
+                .follow_up
+                .rollback
+                .as_ref()
+                .and_then(|it| it.revision.clone()),
+            restricted: receipt.restricted.clone(),
+            backup: receipt.backup.clone(),
+            commit: receipt.revision.as_ref().map(ToString::to_string),
+            revision: receipt.revision.as_ref().map(ToString::to_string),
+            stays_at: receipt.stays_at.as_ref().map(ToString::to_string),
+            check: receipt.server_check.as_ref().map(ServerCheck::of),
+            holder: match &receipt.outcome {
+                Outcome::LockHeld(held) => held.holder.as_ref().map(CandidateReport::of),
+                _ => None,
+            },
+            moved: match &receipt.outcome {
+                Outcome::Stale(stale) => Some(stale.items.iter().map(moved).collect()),
+                _ => None,
+            },
+            snapshot: None,
+            directory: None,
+            zxid: match receipt.outcome {
+                Outcome::Applied => None,
+                _ => receipt.zxid.map(|zxid| zxid.0),
+            },
+        }
+    }
+
+    /// Returns the outcome of a command, in which a refused or owed reload counts as the outcome.
+    pub fn of_command(receipt: &Receipt) -> Ending {
+        let mut ending = Ending::of(receipt);
+        if let Some((exit, code, why)) = crate::report::exit::follow_up_failure(receipt) {
+            ending.outcome = if exit == Exit::Unknown {
+                OutcomeWord::Unknown
+            } else {
+                OutcomeWord::Failed
+            };
+            (ending.reasons, ending.codes) = (vec![why.to_owned()], vec![code]);
+        }
+        let warnings = follow_up::errors(receipt)
+            .into_iter()
+            .filter(|it| matches!(it, Line::Warning(_)));
+        ending.warnings.extend(warnings.map(|it| it.text().to_owned()));
+        ending
+    }
+}
+
+/// Converts the outcome of an operation to the reconciler's outcome of a task.
+pub fn ended(receipt: &Receipt) -> reconciler::Ending {
+    match &receipt.outcome {
+        Outcome::InSync | Outcome::Planned | Outcome::Applied => reconciler::Ending::Succeeded,
+        Outcome::Refused(_) | Outcome::Stale(_) | Outcome::LockHeld(_) => reconciler::Ending::Blocked,
+        outcome if needs_another_commit(outcome) => reconciler::Ending::Rejected,
+        _ => reconciler::Ending::Failed,
+    }
+}
+
+/// Returns whether the content of the commit caused the outcome, so that a retry cannot help.
+pub fn needs_another_commit(outcome: &Outcome) -> bool {
+    const OF_COMMITS: [Code; 9] = [
+        Code::CONFIGURATION,
+        Code::NOT_A_FILE,
+        Code::NO_DIRECTORY,
+        Code::NO_TREE_FILES,
+        Code::OBSTACLE,
+        Code::RESERVED,
+        Code::RUN_TIME_ROOT,
+        Code::TOO_LARGE,
+        Code::TOO_MUCH_TEXT,
+    ];
+    match outcome {
+        Outcome::Invalid(_) => true,
+        Outcome::Failed(failure) => failure.code.is_some_and(|code| OF_COMMITS.contains(&code)),
+        _ => false,
+    }
+}
+
+fn wait_for_hosts(blockers: &[Blocker]) -> bool {
+    let is_a_host = |blocker: &Blocker| matches!(blocker, Blocker::NotConverged { .. });
+    !blockers.is_empty() && blockers.iter().all(is_a_host)
+}
+
+fn word(outcome: &Outcome) -> OutcomeWord {
+    match outcome {
+        Outcome::InSync => OutcomeWord::SameVersion,
+        Outcome::Planned => OutcomeWord::Planned,
+        Outcome::Applied => OutcomeWord::Applied,
+        Outcome::Refused(_) => OutcomeWord::Refused,
+        Outcome::Stale(_) => OutcomeWord::Stale,
+        Outcome::LockHeld(_) => OutcomeWord::LockHeld,
+        Outcome::Invalid(_) => OutcomeWord::Invalid,
+        Outcome::Failed(_) => OutcomeWord::Failed,
+        Outcome::Unknown(_) => OutcomeWord::Unknown,
+    }
+}
+
+/// Returns the reasons for the outcome; for a plan, the blockers of a sync.
+fn sentences(receipt: &Receipt) -> Vec<String> {
+    let reported = |blockers: &[Blocker]| {
+        let reported = |reason: Reason| [vec![reason.text], reason.details].concat();
+        reasons(blockers).into_iter().flat_map(reported).collect()
+    };
+    match &receipt.outcome {
+        Outcome::InSync | Outcome::Applied => Vec::new(),
+        Outcome::Planned => reported(&receipt.blockers),
+        Outcome::Refused(blockers) => reported(blockers),
+        Outcome::Stale(stale) => vec![stale.message()],
+        Outcome::LockHeld(held) => vec![held.to_string()],
+        Outcome::Invalid(found) => {
+            let one_line = |found| diagnostics::in_one_line(found, &receipt.secrets);
+            found.iter().map(one_line).collect()
+        }
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![failure.message.clone()],
+    }
+}
+
+/// Returns the codes of the reasons, each once.
+fn codes(receipt: &Receipt) -> Vec<Code> {
+    let mut codes: Vec<Code> = match &receipt.outcome {
+        Outcome::InSync | Outcome::Applied => Vec::new(),
+        Outcome::Planned => {
+            let refusal = receipt
+                .server_check
+                .as_ref()
+                .and_then(|found| found.refusal.as_ref());
+            let refused = refusal.map(|_| Refusal::CODE);
+            let blockers = receipt.blockers.iter().map(Blocker::code);
+            blockers.chain(refused).collect()
+        }
+        Outcome::Stale(_) => vec![Stale::CODE],
+        Outcome::Refused(blockers) => blockers.iter().map(Blocker::code).collect(),
+        Outcome::Invalid(found) => found.iter().map(|found| found.code).collect(),
+        Outcome::LockHeld(_) => vec![LockHeld::CODE],
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => failure.code.into_iter().collect(),
+    };
+    codes.sort();
+    codes.dedup();
+    codes
+}
+
+/// Returns the messages about an operation's outcome, worded for `command`.
+pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
+    let mut lines: Vec<Line> = receipt.warnings.iter().cloned().map(Line::Warning).collect();
+    if matches!(receipt.outcome, Outcome::Planned) {
+        lines.extend(follow_up::manual_reloads(receipt).map(Line::Warning));
+    }
+    lines.extend(backup(receipt));
+    lines.extend(match &receipt.outcome {
+        Outcome::InSync | Outcome::Planned | Outcome::Applied => Vec::new(),
+        Outcome::Refused(found) => refused(found, command),
+        Outcome::Stale(found) => stale(found, command),
+        Outcome::LockHeld(held) => vec![
+            Line::refused(LockHeld::CODE, held.to_string()),
+            Line::Hint(sentence(&held.remedy(), command)),
+        ],
+        Outcome::Invalid(found) => diagnostics::lines(found, &receipt.secrets, NOTHING_WRITTEN),
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => {
+            line::of_failure(Word::Error, failure, command)
+        }
+    });
+    lines
+}
+
+/// Returns the messages about the blockers of a sync, with hints to resolve them.
+fn refused(found: &[Blocker], command: Command) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for Reason { code, text, details } in reasons_with_hosts_counted(found) {
+        lines.push(Line::refused(code, text));
+        lines.extend(details.iter().map(|line| Line::Text(format!("  {line}"))));
+    }
+    lines.extend(remedies(found, command).into_iter().map(Line::Hint));
+    lines
+}
+
+/// Returns the messages about the changes since a plan was saved.
+fn stale(found: &Stale, command: Command) -> Vec<Line> {
+    let mut lines = vec![Line::refused(Stale::CODE, found.message())];
+    if !found.is_done {
+        let shown = found.items.iter().take(STALE_LISTED_MAX);
+        lines.extend(shown.map(|moved| Line::Text(format!("  - {moved}"))));
+        if let Some(more) = found
+            .items
+            .len()
+            .checked_sub(STALE_LISTED_MAX)
+            .filter(|more| *more > 0)
+        {
+            lines.push(Line::Text(format!(
+                "  - and {more} more; `--json` lists them all"
+            )));
+        }
+    }
+    lines.push(Line::Hint(sentence(&found.remedy(), command)));
+    lines
+}
+
+/// Returns the messages about the blockers that would refuse a sync of a previewed plan.
+pub fn would_be_refused(found: &[Blocker], command: Command) -> Vec<Line> {
+    if found.is_empty() {
+        return Vec::new();
+    }
+    let what = match command {
+        Command::Rollback => "The rollback",
+        _ => "A sync",
+    };
+    let mut lines = vec![Line::Text(format!("{what} would be blocked now:"))];
+    for Reason { code, text, details } in reasons(found) {
+        lines.push(Line::Text(format!("  - [{code}] {text}")));
+        lines.extend(details.iter().map(|line| Line::Text(format!("    {line}"))));
+    }
+    lines.extend(remedies(found, command).into_iter().map(Line::Hint));
+    lines
+}

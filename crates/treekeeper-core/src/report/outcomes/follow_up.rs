@@ -1,0 +1,79 @@
+//! The messages of plans and syncs about reloads and `[[after_sync]]` commands.
+
+use crate::model::printable;
+use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::report::exit::follow_up_failure;
+use crate::report::line::{Line, Word};
+use crate::solr::{NeededReload, named};
+
+const OWED_HINT: &str =
+    "the daemon or the next `treekeeper sync` tries again; `treekeeper sync --drop-reload` gives up";
+
+/// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
+pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
+    let is_edit = receipt.revision.is_none() && !receipt.is_restore;
+    let how = if is_edit {
+        ""
+    } else {
+        "; set `url` in [solr] to let treekeeper do that"
+    };
+    let manual = receipt
+        .reloads
+        .iter()
+        .filter(|it| !it.automatic && receipt.outcome.is_success());
+    manual.map(move |it| {
+        let (configset, collections) = (printable(&it.configset), named(&it.collections));
+        format!("changes in {configset} take effect when Solr reloads {collections}{how}")
+    })
+}
+
+/// Returns the sentence about the reloads that treekeeper would do after a plan.
+pub fn planned_reloads(reloads: &[NeededReload]) -> Option<String> {
+    let automatic = reloads.iter().filter(|it| it.automatic);
+    let collections: Vec<String> = automatic.flat_map(|it| it.collections.clone()).collect();
+    (!collections.is_empty()).then(|| format!("Solr will reload {}.", named(&collections)))
+}
+
+/// Returns the errors of the steps, which come after all other lines.
+pub fn errors(receipt: &Receipt) -> Vec<Line> {
+    let mut lines = Vec::new();
+    if let Some(rollback) = &receipt.follow_up.rollback {
+        lines.extend(rollback.warnings.iter().cloned().map(Line::Warning));
+        lines.extend(crate::report::cluster::backup::backup(rollback));
+    }
+    match (follow_up_failure(receipt), &receipt.follow_up.end) {
+        (Some((_, code, why)), _) => lines.push(Line::Problem {
+            word: Word::Error,
+            code: Some(code),
+            text: why.to_owned(),
+        }),
+        (None, FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why)) => lines.push(Line::Warning(why.clone())),
+        (None, FollowUpEnd::Done) => {}
+    }
+    let mut end = &receipt.follow_up.end;
+    if let Some(rollback) = &receipt.follow_up.rollback {
+        end = &rollback.follow_up.end;
+        if let FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why) = end {
+            lines.push(Line::Warning(format!("after the rollback, {why}")));
+        }
+    }
+    lines.extend(match (end, &receipt.outcome) {
+        (FollowUpEnd::Owed(_), _) => Some(Line::Hint(OWED_HINT.to_owned())),
+        (FollowUpEnd::Refused(_), Outcome::InSync) => Some(Line::Hint(
+            "push a fix, or try this commit again with `treekeeper sync --force`".to_owned(),
+        )),
+        (FollowUpEnd::Refused(_), Outcome::Applied)
+            if !receipt.is_restore && receipt.follow_up.rollback.is_none() =>
+        {
+            // A number of steps would go too far once the cluster has been rolled back automatically.
+            let before = receipt.from.as_ref().and_then(|version| version.revision());
+            let rollback = before.map(|commit| format!(", or run `treekeeper rollback {commit:.12}`"));
+            Some(Line::Hint(format!(
+                "the application may not start with these files: push a fix{}",
+                rollback.unwrap_or_default()
+            )))
+        }
+        _ => None,
+    });
+    lines
+}

@@ -1,0 +1,276 @@
+//! The output of an operator's stop, resume, pause or unpin.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::intervention::{Ending, Refusal};
+use crate::model::cluster::FailedDeploy;
+use crate::model::cluster::{ClusterReading, Host, Phase, Pin};
+use crate::model::{ClusterVersion, RecordFault, Revision};
+use crate::operation::Failure;
+use crate::report::counted;
+use crate::report::line::{self, Line, Word};
+use crate::report::recovery::{FailedDeployReport, NextStep};
+use crate::report::remedies::Command;
+use crate::report::reply::{Messages, OutcomeWord, Reply};
+
+/// The most lagging hosts that are listed individually.
+const HOSTS_LISTED_MAX: usize = 10;
+
+/// The text about a pause.
+const PAUSED: &str = "Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper \
+     resume`.";
+
+/// An intervention, as JSON output.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct InterventionReport {
+    /// The new version in `/hosts`, if the intervention has set it.
+    pub version: Option<String>,
+    #[serde(flatten)]
+    pub messages: Messages,
+}
+
+/// Returns the outcome of an intervention as JSON output. `after` holds the lines about the next steps.
+pub fn reply(ending: &Ending, after: &[Line]) -> Reply<InterventionReport> {
+    let (outcome, version) = match ending {
+        Ending::Stopped { .. } => (OutcomeWord::Applied, Some(ClusterVersion::Stop)),
+        Ending::Resumed { version, .. } => (OutcomeWord::Applied, Some(version.clone())),
+        Ending::Paused | Ending::Held { .. } => (OutcomeWord::Applied, Some(ClusterVersion::Paused)),
+        Ending::Unpinned { .. } => (OutcomeWord::Applied, None),
+        Ending::Refused(_) => (OutcomeWord::Refused, None),
+        Ending::Failed(_) => (OutcomeWord::Failed, None),
+        Ending::Unknown(_) => (OutcomeWord::Unknown, None),
+    };
+    let done = failure_lines(ending).unwrap_or_else(|| lines(ending));
+    let (messages, codes) = Messages::of(&[&done, after].concat());
+    let version = version.map(|version| version.to_string());
+    Reply::new(outcome, codes, InterventionReport { version, messages })
+}
+
+/// Returns the JSON output of an intervention that set no version.
+pub fn said(text: String) -> Reply<InterventionReport> {
+    let (messages, codes) = Messages::of(&[Line::Text(text)]);
+    let report = InterventionReport {
+        version: None,
+        messages,
+    };
+    Reply::new(OutcomeWord::Applied, codes, report)
+}
+
+/// The result of an action on a host.
+#[derive(Serialize, JsonSchema)]
+pub struct HostChange<'a> {
+    pub host: &'a str,
+    /// Whether the action changed anything.
+    pub changed: bool,
+}
+
+/// Returns the messages about a failed intervention; `None` if it succeeded.
+pub fn failure_lines(ending: &Ending) -> Option<Vec<Line>> {
+    let (word, failure) = match ending {
+        Ending::Stopped { .. }
+        | Ending::Resumed { .. }
+        | Ending::Held { .. }
+        | Ending::Paused
+        | Ending::Unpinned { .. } => return None,
+        Ending::Refused(refusal @ Refusal::Stopped) => (Word::Refused, refusal.into()),
+        Ending::Refused(refusal) => (Word::Error, refusal.into()),
+        Ending::Failed(failure) => (Word::Error, failure.clone()),
+        Ending::Unknown(doubt) => (Word::Error, doubt.into()),
+    };
+    // No intervention has its own wording for a next step.
+    Some(line::of_failure(word, &failure, Command::Sync))
+}
+
+/// Returns the messages about the result of an intervention.
+pub fn lines(ending: &Ending) -> Vec<Line> {
+    let texts = |texts: Vec<String>| texts.into_iter().map(Line::Text).collect();
+    match ending {
+        Ending::Stopped {
+            already,
+            is_reason_kept,
+            state_fault,
+            unkept,
+        } => stopped(*already, *is_reason_kept, state_fault.as_ref(), unkept.as_ref()),
+        Ending::Resumed {
+            version,
+            is_applying,
+            tree_at,
+            failed,
+        } => {
+            let warning = |commit: &Revision| {
+                Line::Warning(format!(
+                    "the live tree is still at {commit:.12}, the last deployed commit; the next \
+                     sync updates it"
+                ))
+            };
+            let warning = tree_at.as_ref().map(warning);
+            let done = Line::Text(resumed(version, *is_applying));
+            failed
+                .iter()
+                .flat_map(redeploying)
+                .chain([done])
+                .chain(warning)
+                .collect()
+        }
+        Ending::Held { wanted, tree_at } => vec![
+            Line::Text(format!(
+                "The stop is lifted, but hosts wait for the next sync: the live tree is at \
+                 {tree_at:.12}, not at {}.",
+                wanted.short()
+            )),
+            Line::Hint(format!(
+                "`treekeeper sync --revision {wanted}` deploys it; to let hosts run it with the \
+                 current tree, use `treekeeper resume {wanted} --force`"
+            )),
+        ],
+        Ending::Paused => vec![Line::Text(PAUSED.to_owned())],
+        Ending::Unpinned { pin: None } => vec![Line::Text("The cluster is not pinned.".to_owned())],
+        Ending::Unpinned {
+            pin: Some((pin, cluster)),
+        } => texts(unpinned(pin, cluster)),
+        Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
+    }
+}
+
+/// Returns the warning that hosts redeploy a commit that has failed.
+fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
+    let failed = FailedDeployReport::of(failed, None);
+    let ways: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
+    [
+        Line::Warning(format!("this redeploys {}", failed.sentence())),
+        Line::Hint(format!("if the commit is the cause, {}", ways.join("; or "))),
+    ]
+}
+
+fn stopped(
+    already: bool,
+    is_reason_kept: bool,
+    state_fault: Option<&RecordFault>,
+    unkept: Option<&ClusterVersion>,
+) -> Vec<Line> {
+    let done = if already {
+        "The cluster is already stopped."
+    } else {
+        "ALL STOP: no host deploys and no sync runs."
+    };
+    let warning = match state_fault {
+        Some(fault) => format!("the reason was not recorded: {fault}"),
+        None => "the reason was not recorded, because the cluster has never been synced".to_owned(),
+    };
+    // If no state stores the previous version, the operator needs it in order to resume.
+    let version = unkept.map(|version| format!(" {version}")).unwrap_or_default();
+    let mut lines = vec![Line::Text(done.to_owned())];
+    lines.extend((!is_reason_kept).then_some(Line::Warning(warning)));
+    lines.push(Line::Hint(format!("`treekeeper resume{version}` lifts the stop")));
+    lines
+}
+
+fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
+    match version {
+        ClusterVersion::Paused if is_incomplete => {
+            "Resumed with the version False: the tree is incomplete, so hosts wait until the \
+             next sync finishes it."
+                .to_owned()
+        }
+        ClusterVersion::Paused => {
+            "Resumed with the version False: the cluster was paused before the stop, and is \
+             paused again."
+                .to_owned()
+        }
+        version => format!("Resumed: hosts should run {version}."),
+    }
+}
+
+fn unpinned(pin: &Pin, cluster: &ClusterReading) -> Vec<String> {
+    vec![
+        format!("Unpinned: it was pinned {}.", pin.reported()),
+        after_unpin(cluster),
+    ]
+}
+
+/// Describes the consequences of removing a pin.
+fn after_unpin(cluster: &ClusterReading) -> String {
+    if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
+        return "The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again."
+            .to_owned();
+    }
+    match cluster.state.state().filter(|_| cluster.state.is_applying()) {
+        Some(state) => format!(
+            "The rollback to {:.12} is incomplete: the next sync continues from there to the \
+             newest commit.",
+            state.applying_commit()
+        ),
+        None => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".to_owned(),
+    }
+}
+
+/// Describes the consequences of letting the hosts continue, one line each. A failed read here is not a failure of the
+/// intervention.
+pub fn next_steps(after: &Result<ClusterReading, Failure>) -> Vec<Line> {
+    match after {
+        Ok(cluster) => steps(cluster).into_iter().map(Line::Text).collect(),
+        Err(failure) => vec![Line::Warning(format!("the hosts could not be read: {failure}"))],
+    }
+}
+
+fn steps(cluster: &ClusterReading) -> Vec<String> {
+    let mut lines = hosts_that_follow(cluster);
+    let state = cluster.state.state();
+    if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
+        let to = state.applying_commit();
+        let command = match state.pinned {
+            Some(_) => format!("rollback {to:.12}"),
+            None => "sync".to_owned(),
+        };
+        lines.push(format!(
+            "{} of {} batches of {to:.12} were applied: `treekeeper {command}` finishes it.",
+            state.step, state.steps
+        ));
+    }
+    if let Some(pin) = cluster.pin() {
+        lines.push(format!(
+            "The cluster is pinned {}: syncs of other commits are blocked until `treekeeper \
+             unpin`.",
+            pin.reported()
+        ));
+    }
+    lines
+}
+
+fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
+    let expected = match cluster.version() {
+        Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused) => return Vec::new(),
+        Ok(expected) => expected,
+    };
+    if let Some(why) = cluster.host_fault_summary() {
+        return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
+    }
+    let is_behind = |host: &&Host| !host.runs(&expected);
+    let behind: Vec<&Host> = cluster.hosts.iter().filter(is_behind).collect();
+    let count = counted(cluster.hosts.len(), "host");
+    match (cluster.hosts.len(), behind.len()) {
+        (0, _) => Vec::new(),
+        (1, 0) => vec!["The host is already running it.".to_owned()],
+        (2, 0) => vec!["Both hosts are already running it.".to_owned()],
+        (_, 0) => vec![format!("All {count} are already running it.")],
+        (_, lagging) => {
+            let head =
+                format!("{lagging} of {count} must still deploy it before another commit can be synced:");
+            let shown = behind.iter().take(HOSTS_LISTED_MAX).map(|host| behind_line(host));
+            let rest = lagging.saturating_sub(HOSTS_LISTED_MAX);
+            let rest = (rest > 0).then(|| format!("  and {rest} more: `treekeeper status` lists them all"));
+            [head].into_iter().chain(shown).chain(rest).collect()
+        }
+    }
+}
+
+fn behind_line(host: &Host) -> String {
+    let version = match host.version.known() {
+        Ok(Some(version)) => format!("at {}", version.short()),
+        Ok(None) => "without a version".to_owned(),
+        Err(fault) => format!("with an unknown version ({fault})"),
+    };
+    let error = host.truncated_error().map(|error| format!(", reports: {error}"));
+    format!("  host {} {version}{}", host.name, error.unwrap_or_default())
+}

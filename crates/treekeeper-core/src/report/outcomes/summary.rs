@@ -1,0 +1,214 @@
+//! The summary that a command prints when it finishes.
+
+use crate::model::{listed, printable};
+use crate::operation::{Outcome, Receipt};
+use crate::plan::display::{conflict_texts, escaped, kept_text};
+use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
+use crate::report::line::Line;
+use crate::report::{and_acls, counted, follow_up};
+
+/// The most ACLs that are reported; more would hide the result.
+const ACLS_SHOWN_MAX: usize = 5;
+
+/// The most orphans that are named.
+const ORPHANS_NAMED_MAX: usize = 5;
+
+/// The most changed znodes that are listed, unless all are requested.
+pub const CHANGES_SHOWN_MAX: usize = 10;
+
+/// Returns the znodes that were changed, at most `shown_max` of them, and how many more there are.
+pub fn changes(receipt: &Receipt, shown_max: usize) -> Vec<Line> {
+    let (Outcome::Applied, Some(plan), 1..) = (&receipt.outcome, &receipt.plan, shown_max) else {
+        return Vec::new();
+    };
+    let line = |(_, change): (usize, &Change)| {
+        let sign = match change {
+            Change::Create { .. } => '+',
+            Change::Set { .. } => '~',
+            Change::Delete { .. } => '-',
+        };
+        Line::Text(format!("{sign} {}", escaped(change.path().as_str())))
+    };
+    let acls = plan.acls.changes.iter();
+    let acls = acls.map(|change| Line::Text(format!("~ {} (ACL)", escaped(change.path.as_str()))));
+    let shown = plan.for_reading().map(line).chain(acls).take(shown_max);
+    let more = (plan.changes.len() + plan.acls.changes.len()).saturating_sub(shown_max);
+    let more = (more > 0).then(|| Line::Text(format!("and {}: -v lists all", counted(more, "more znode"))));
+    shown.chain(more).collect()
+}
+
+/// Returns the summary of an operation, without the details that the log already shows. `verb` starts the sentence.
+pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
+    [written(receipt, verb), followed_up(receipt)].concat()
+}
+
+/// Returns the lines about the steps that were done, and about the rollback that they caused.
+pub fn followed_up(receipt: &Receipt) -> Vec<Line> {
+    let reloaded = &receipt.follow_up.reloaded;
+    let mut lines = Vec::from_iter(
+        (!reloaded.is_empty()).then(|| Line::Text(format!("Reloaded {}.", crate::solr::named(reloaded)))),
+    );
+    if let Some(rollback) = &receipt.follow_up.rollback {
+        lines.extend(self::lines(rollback, "Rolled back"));
+    }
+    lines
+}
+
+fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
+    let mut lines = Vec::new();
+    if receipt.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
+        lines.push(Line::Warning(
+            "the version had been changed manually since the last sync".to_owned(),
+        ));
+    }
+    lines.extend(
+        same_tree(receipt)
+            .or_else(|| not_compared(receipt))
+            .map(Line::Text),
+    );
+    let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) else {
+        return lines;
+    };
+    if receipt.stays_at.is_some() && plan.is_empty() {
+        return lines;
+    }
+    let spared = spared_texts(&plan.spared).into_iter();
+    let noted = spared.chain(follow_up::manual_reloads(receipt));
+    lines.extend(noted.map(|text| Line::Text(format!("note: {text}"))));
+    let drift = kept_text(plan)
+        .into_iter()
+        .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
+    lines.extend(drift.map(|text| Line::Text(format!("note: {text}"))));
+    lines.extend(restricted(receipt).into_iter().map(Line::Text));
+    if let count @ 1.. = plan.acls.reported.len() {
+        let acls = counted(count, "ACL");
+        lines.push(Line::Text(format!(
+            "note: the rules are not enforced for {acls}; `treekeeper diff` shows the differences"
+        )));
+    }
+    lines.extend(orphans(&plan.orphans));
+    lines.push(Line::Text(applied(receipt, plan, verb)));
+    lines
+}
+
+/// Returns notes of the top-level znodes that stay although the files no longer define them.
+fn orphans(orphans: &[Orphan]) -> Vec<Line> {
+    let path = |orphan: &Orphan| printable(orphan.path.as_str()).into_owned();
+    let shown = orphans
+        .iter()
+        .filter(|orphan| orphan.stays != OrphanReason::Protected);
+    let reasons = shown.filter_map(|orphan| {
+        let (path, reason) = (path(orphan), orphan.stays.reason()?);
+        Some(format!(
+            "note: {path} is no longer in the files, but is kept: {reason}"
+        ))
+    });
+    let unasked: Vec<String> = orphans
+        .iter()
+        .filter(|it| it.stays == OrphanReason::NotRequested)
+        .map(path)
+        .collect();
+    let (verb, them) = match unasked.len() {
+        1 => ("is no longer in the files, but is kept", "it"),
+        _ => ("are no longer in the files, but are kept", "them"),
+    };
+    let asked = (!unasked.is_empty()).then(|| {
+        let named = listed(&unasked, ORPHANS_NAMED_MAX);
+        format!("note: {named} {verb}; `treekeeper sync --repair --prune-roots` deletes {them}")
+    });
+    reasons.chain(asked).map(Line::Text).collect()
+}
+
+/// Returns who can read the new znodes that are not open to everybody.
+pub fn restricted(receipt: &Receipt) -> Vec<String> {
+    let (shown, rest) = receipt
+        .restricted
+        .split_at(receipt.restricted.len().min(ACLS_SHOWN_MAX));
+    let mut notes: Vec<String> = shown.iter().map(|acl| format!("note: {acl}")).collect();
+    if !rest.is_empty() {
+        let znodes = rest.iter().map(|acl| acl.znodes).sum();
+        notes.push(format!(
+            "note: {} get other restricted ACLs",
+            counted(znodes, "more new znode")
+        ));
+    }
+    notes
+}
+
+/// Returns the lines about the pin of a rollback that succeeded.
+pub fn pin(receipt: &Receipt) -> Vec<Line> {
+    let (Outcome::Applied | Outcome::InSync, Some(revision)) = (&receipt.outcome, &receipt.revision) else {
+        return Vec::new();
+    };
+    vec![
+        Line::Text(format!(
+            "The cluster is pinned at {revision:.12}, which blocks a plain sync."
+        )),
+        Line::Hint("`treekeeper unpin` lets the next sync deploy the newest commit".to_owned()),
+    ]
+}
+
+/// Returns the notes of an operation.
+pub fn notes(receipt: &Receipt) -> Vec<Line> {
+    receipt
+        .notes
+        .iter()
+        .cloned()
+        .chain(follow_up::manual_reloads(receipt).filter(|_| matches!(receipt.outcome, Outcome::Applied)))
+        .map(|note| Line::Text(format!("note: {note}")))
+        .collect()
+}
+
+/// Returns the note that a sync did not compare the tree because the version was equal, if that was the outcome.
+fn not_compared(receipt: &Receipt) -> Option<String> {
+    let revision = receipt.revision.as_ref()?;
+    matches!(receipt.outcome, Outcome::InSync).then(|| {
+        format!(
+            "Already at {revision:.12}. The live tree was not compared; use `treekeeper diff` \
+             or `treekeeper sync --repair`."
+        )
+    })
+}
+
+/// Returns the hint that a sync would not make the changes of a plan, if that is so.
+pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
+    let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref());
+    let at = at.filter(|_| receipt.needs_repair)?;
+    Some(Line::Hint(format!(
+        "the cluster is already at {at:.12}, so a plain sync changes nothing; use `treekeeper \
+         sync --repair`"
+    )))
+}
+
+/// Returns the sentence that a commit leaves the tree as deployed, if it does.
+pub fn same_tree(receipt: &Receipt) -> Option<String> {
+    let (deployed, revision) = (receipt.stays_at.as_ref()?, receipt.revision.as_ref()?);
+    receipt.outcome.is_success().then(|| {
+        format!(
+            "{revision:.12} has the same tree as the deployed commit {deployed:.12}, so the \
+             version is unchanged (bump = \"tree\")."
+        )
+    })
+}
+
+/// Returns `Synced to 0defaced: 2 created, 1 changed, 0 deleted in 1 transaction.`
+pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
+    let Counts {
+        create,
+        set,
+        delete,
+        acl,
+    } = plan.counts();
+    let acls = and_acls(acl) + if acl > 0 { " set" } else { "" };
+    let revision = receipt
+        .revision
+        .as_ref()
+        .map(|revision| format!(" to {revision:.12}"))
+        .unwrap_or_default();
+    let transactions = match receipt.transactions {
+        0 => String::new(),
+        1 => " in 1 transaction".to_owned(),
+        several => format!(" in {several} transactions"),
+    };
+    format!("{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}.")
+}

@@ -1,0 +1,114 @@
+//! The exit codes of all commands, and their mapping from outcomes.
+
+use crate::code::Code;
+use crate::convergence::monitor::Level;
+use crate::gate::Blocker;
+use crate::intervention::{Ending, Refusal};
+use crate::operation::{FollowUpEnd, Outcome, Receipt};
+
+/// The exit codes, one table for all commands (docs/reference/exit-codes.md).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    /// Done, or in sync.
+    Done = 0,
+    Error = 1,
+    /// There are differences, and the command was asked to signal them.
+    Differences = 2,
+    /// Refused by policy.
+    Refused = 3,
+    NotConverged = 4,
+    /// ALL STOP.
+    Stopped = 5,
+    LockHeld = 6,
+    /// A saved plan is stale.
+    Stale = 7,
+    /// The outcome is unknown.
+    Unknown = 8,
+    /// A deployment was refused by its application, or was waited for and has failed.
+    Unhealthy = 9,
+    Usage = 64,
+    /// Terminated by SIGINT, as shells report it.
+    Interrupted = 130,
+    /// Terminated by SIGTERM.
+    Terminated = 143,
+}
+
+impl Exit {
+    /// Returns the exit code with this number; any other number is an error.
+    pub fn from_number(number: u8) -> Exit {
+        let known = [
+            Exit::Done,
+            Exit::Differences,
+            Exit::Refused,
+            Exit::NotConverged,
+            Exit::Stopped,
+            Exit::LockHeld,
+            Exit::Stale,
+            Exit::Unknown,
+            Exit::Unhealthy,
+            Exit::Usage,
+        ];
+        known
+            .into_iter()
+            .find(|exit| *exit as u8 == number)
+            .unwrap_or(Exit::Error)
+    }
+
+    /// Returns the exit code of an operation.
+    pub fn of(outcome: &Outcome) -> Exit {
+        match outcome {
+            Outcome::InSync | Outcome::Planned | Outcome::Applied => Exit::Done,
+            Outcome::Refused(found) => Exit::of_refusal(found),
+            Outcome::Stale(_) => Exit::Stale,
+            Outcome::LockHeld(_) => Exit::LockHeld,
+            Outcome::Invalid(_) | Outcome::Failed(_) => Exit::Error,
+            Outcome::Unknown(_) => Exit::Unknown,
+        }
+    }
+
+    /// Returns the exit code of an operation with the steps after it.
+    pub fn of_receipt(receipt: &Receipt) -> Exit {
+        follow_up_failure(receipt).map_or_else(|| Exit::of(&receipt.outcome), |(exit, ..)| exit)
+    }
+
+    /// Returns the exit code of an intervention.
+    pub fn of_intervention(ending: &Ending) -> Exit {
+        match ending {
+            Ending::Stopped { .. }
+            | Ending::Resumed { .. }
+            | Ending::Held { .. }
+            | Ending::Paused
+            | Ending::Unpinned { .. } => Exit::Done,
+            Ending::Refused(Refusal::Stopped) => Exit::Stopped,
+            Ending::Refused(_) | Ending::Failed(_) => Exit::Error,
+            Ending::Unknown(_) => Exit::Unknown,
+        }
+    }
+
+    /// Returns the exit code of `monitor`, which is that of a Nagios plugin.
+    pub fn of_level(level: Level) -> Exit {
+        Exit::from_number(level as u8)
+    }
+
+    /// Returns the exit code of a refusal: the first of 5, 4, 3 that applies.
+    pub fn of_refusal(found: &[Blocker]) -> Exit {
+        let any = |is: fn(&Blocker) -> bool| found.iter().any(is);
+        if any(|blocker| matches!(blocker, Blocker::Stopped { .. })) {
+            Exit::Stopped
+        } else if any(Blocker::is_of_hosts) {
+            Exit::NotConverged
+        } else {
+            Exit::Refused
+        }
+    }
+}
+
+/// Returns the exit code, the code and the reason of an operation that succeeded but whose steps did not.
+pub(crate) fn follow_up_failure(receipt: &Receipt) -> Option<(Exit, Code, &str)> {
+    match &receipt.follow_up.end {
+        _ if !receipt.outcome.is_success() => None,
+        FollowUpEnd::Done => None,
+        FollowUpEnd::Refused(why) => Some((Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why)),
+        FollowUpEnd::Owed(why) => Some((Exit::Unknown, Code::RELOAD_OWED, why)),
+    }
+}

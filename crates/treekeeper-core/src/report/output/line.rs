@@ -1,0 +1,76 @@
+//! The messages that are printed beside a command's output. Each has a kind, and the printer chooses its style.
+
+use strum::IntoStaticStr;
+
+use crate::code::Code;
+use crate::operation::Failure;
+use crate::report::remedies::{Command, sentences};
+
+/// A message, without colours or a line ending.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Line {
+    /// An error or a refusal.
+    Problem {
+        word: Word,
+        code: Option<Code>,
+        text: String,
+    },
+    /// A warning, which does not make the command fail.
+    Warning(String),
+    Hint(String),
+    Text(String),
+}
+
+/// The label that starts the message of a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "lowercase", const_into_str)]
+pub enum Word {
+    /// A policy, a gate or another process prevented the operation.
+    Refused,
+    Error,
+}
+
+impl Line {
+    /// Returns the text of the message.
+    pub fn text(&self) -> &str {
+        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) = self;
+        text
+    }
+
+    /// Returns the message with `change` applied to its text.
+    pub fn map(mut self, change: impl FnOnce(&str) -> String) -> Line {
+        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) =
+            &mut self;
+        *text = change(text);
+        self
+    }
+
+    /// Returns a refusal.
+    pub fn refused(code: Code, text: impl Into<String>) -> Line {
+        Line::Problem {
+            word: Word::Refused,
+            code: Some(code),
+            text: text.into(),
+        }
+    }
+
+    /// Returns an error that no code explains.
+    pub fn error(text: impl Into<String>) -> Line {
+        Line::Problem {
+            word: Word::Error,
+            code: None,
+            text: text.into(),
+        }
+    }
+}
+
+/// Returns a failure with its next steps.
+pub fn of_failure(word: Word, failure: &Failure, command: Command) -> Vec<Line> {
+    let problem = Line::Problem {
+        word,
+        code: failure.code,
+        text: failure.message.clone(),
+    };
+    let hint = sentences(&failure.remedies, command).map(Line::Hint);
+    [problem].into_iter().chain(hint).collect()
+}

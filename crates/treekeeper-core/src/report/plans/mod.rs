@@ -1,0 +1,6 @@
+//! Plans as text, JSON and Markdown, with their secrets masked.
+
+pub mod markdown;
+pub mod masked_plan;
+pub mod plan;
+pub(super) mod preview;

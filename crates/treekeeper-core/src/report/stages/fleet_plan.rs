@@ -1,0 +1,176 @@
+//! The plans of one commit for several clusters, with identical plans grouped.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{listed, printable};
+use crate::operation::Failure;
+use crate::report::counted;
+use crate::report::hint::Invocation;
+use crate::report::markdown;
+use crate::report::masked_plan::MaskedPlan;
+
+/// The most bytes of a pull request comment, as for a single plan.
+const COMMENT_BYTES_MAX: usize = 60_000;
+
+/// Bytes that each later group needs for its heading and summary.
+const HEADING_BYTES: usize = 400;
+
+/// The most bytes of the text of one plan.
+const TEXT_BYTES_MAX: usize = 1 << 20;
+
+const NAMES_MAX: usize = 10;
+
+/// The plans of several clusters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FleetPlan {
+    pub groups: Vec<PlanGroup>,
+    /// The request's `options`, by which a client knows that the daemon has understood them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub options: Option<String>,
+    /// Why the commit cannot be approved or promoted, if the request has asked that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
+    /// The warnings of that action.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// Clusters with identical plans.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PlanGroup {
+    pub clusters: Vec<String>,
+    pub commit: Option<String>,
+    /// How many znodes and ACLs would change; `None` if there is no plan.
+    pub changes: Option<usize>,
+    /// The plan as text, with secrets masked.
+    pub text: String,
+    /// The plan as a pull request comment.
+    pub markdown: String,
+    /// Why there is no plan, or why a sync would be blocked.
+    pub reasons: Vec<String>,
+}
+
+impl FleetPlan {
+    /// Groups the identical plans of these clusters, keeping their order.
+    pub fn of<'a>(plans: impl IntoIterator<Item = (&'a str, Result<&'a MaskedPlan, Failure>)>) -> FleetPlan {
+        let mut groups: Vec<(Option<&MaskedPlan>, PlanGroup)> = Vec::new();
+        for (name, planned) in plans {
+            let plan = planned.as_ref().ok().copied();
+            let is_same = |(other, _): &&mut (Option<&MaskedPlan>, _)| {
+                other.zip(plan).is_some_and(|(a, b)| a.is_like(b))
+            };
+            match groups.iter_mut().find(is_same) {
+                Some((_, group)) => group.clusters.push(name.to_owned()),
+                None => groups.push((plan, PlanGroup::of(name, planned))),
+            }
+        }
+        FleetPlan {
+            groups: groups.into_iter().map(|(_, group)| group).collect(),
+            ..FleetPlan::default()
+        }
+    }
+
+    /// Returns whether every cluster has a plan.
+    pub fn is_complete(&self) -> bool {
+        self.groups.iter().all(|group| group.changes.is_some())
+    }
+
+    /// Returns whether anything would change.
+    pub fn differs(&self) -> bool {
+        self.groups.iter().any(|group| group.changes > Some(0))
+    }
+
+    /// Returns the plans as text; safe to print.
+    pub fn text(&self) -> String {
+        let group = |group: &PlanGroup| {
+            let commit = group.commit.iter().map(|commit| format!(", commit {commit:.12}"));
+            let heading = format!("{}{}:", group.clusters.join(", "), commit.collect::<String>());
+            let word = if group.changes.is_some() {
+                "blocked"
+            } else {
+                "no plan"
+            };
+            let reasons = group.reasons.iter().map(|reason| format!("{word}: {reason}"));
+            let reader = Invocation::of_cluster(group.clusters.first().map_or("", String::as_str));
+            let is_hint = |line: &str| line.starts_with("hint: ") || line.starts_with("note: ");
+            let line = |line| {
+                if is_hint(line) {
+                    reader.text(line).into_owned()
+                } else {
+                    line.to_owned()
+                }
+            };
+            let reasons = reasons.map(|reason| reader.text(&reason).into_owned());
+            let lines = group.text.lines().map(line).chain(reasons);
+            let lines = [heading].into_iter().chain(lines.map(|line| format!("  {line}")));
+            lines
+                .map(|line| printable(line.trim_end()).into_owned() + "\n")
+                .collect::<String>()
+        };
+        self.groups.iter().map(group).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Returns the plans as one pull request comment. Plans that do not fit are summarized.
+    pub fn markdown(&self) -> String {
+        let mut out = String::new();
+        for (index, group) in self.groups.iter().enumerate() {
+            let later = self.groups.len() - index - 1;
+            let names: Vec<String> = group.clusters.iter().map(|name| markdown::code(name)).collect();
+            let heading = format!("### {}\n\n", listed(&names, NAMES_MAX));
+            let room = COMMENT_BYTES_MAX.saturating_sub(out.len() + heading.len());
+            if room < 2 * HEADING_BYTES {
+                return out + &format!("{} omitted.\n", counted(later + 1, "plan"));
+            }
+            out += &heading;
+            if group.markdown.len() + (later + 1) * HEADING_BYTES <= room {
+                out += &group.markdown;
+            } else {
+                out += group.markdown.lines().next().unwrap_or_default();
+                out += " The details are omitted; `treekeeper plan --fleet` shows them.\n";
+            }
+            out.push('\n');
+        }
+        out
+    }
+}
+
+impl PlanGroup {
+    fn of(name: &str, planned: Result<&MaskedPlan, Failure>) -> PlanGroup {
+        let (clusters, mut text) = (vec![name.to_owned()], String::new());
+        let plan = match planned {
+            Ok(plan) => plan,
+            Err(failure) => {
+                let markdown = markdown::without_plan(&failure);
+                return PlanGroup {
+                    clusters,
+                    commit: None,
+                    changes: None,
+                    text,
+                    markdown,
+                    reasons: vec![failure.message],
+                };
+            }
+        };
+        let (ending, is_planned) = (
+            plan.ending(),
+            plan.summary().is_some() && plan.failure().is_none(),
+        );
+        if is_planned {
+            // Writing to a string cannot fail.
+            let _ = plan.write_text(&mut text, crate::plan::Style::Plain, false);
+        }
+        if text.len() > TEXT_BYTES_MAX {
+            text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+            text += &format!("\n...\n{}\n", plan.summary().unwrap_or_default());
+        }
+        PlanGroup {
+            clusters,
+            commit: ending.commit,
+            changes: is_planned.then(|| plan.count()),
+            text,
+            markdown: plan.markdown(),
+            reasons: ending.reasons,
+        }
+    }
+}

@@ -1,0 +1,348 @@
+//! The progress of one commit: its verdict or its wait in each stage and cluster.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+
+use super::fleet::STOP_DUE;
+use crate::code::Code;
+use crate::model::{Revision, printable};
+use crate::promotion::{
+    Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,
+};
+use crate::report::conclusion::Conclusion;
+use crate::report::exit::Exit;
+use crate::report::reply::{Messages, OutcomeWord, Reply};
+use crate::report::{Line, Word, counted};
+
+/// The progress of one commit through the stages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommitProgress {
+    pub commit: Revision,
+    /// In the order of promotion.
+    pub stages: Vec<StageProgress>,
+}
+
+/// A commit in one stage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StageProgress {
+    pub name: String,
+    pub state: CommitState,
+    /// The cause of a failure, the time left, or the subject of the wait; empty if there is nothing to add.
+    pub detail: String,
+    /// Whether an approval is all that a cluster still needs from a person.
+    pub needs_approval: bool,
+    /// Sorted by name.
+    pub clusters: Vec<ClusterProgress>,
+}
+
+/// A commit in one cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterProgress {
+    pub name: String,
+    pub state: CommitState,
+    pub detail: String,
+    /// The last health checks, oldest first.
+    pub checks: Vec<CheckRun>,
+}
+
+/// The state of a commit. A stage has the first of these states that any of its clusters has.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr,
+)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case", const_into_str)]
+pub enum CommitState {
+    Failed,
+    /// An operator has rejected the commit, or it was rolled back or reverted.
+    Rejected,
+    /// A failure or a rejection elsewhere blocks the commit.
+    Blocked,
+    Stopped,
+    Unreachable,
+    /// The commit's sync is due or running.
+    Deploying,
+    /// Hosts do not run the commit yet.
+    Converging,
+    /// The commit is in its health period or its soak.
+    Soaking,
+    Waiting,
+    /// A newer commit has replaced the commit.
+    Superseded,
+    Passed,
+    /// The cluster is online, but a host or a record cannot be read. Within a stage, it ranks as `unreachable` does.
+    #[serde(other)]
+    Unknown,
+}
+
+impl CommitProgress {
+    /// Returns the progress of a commit through the stages of `views`, which are all stages of `facts`.
+    pub fn of(facts: &Facts, views: &[StageView], commit: &Revision) -> CommitProgress {
+        let mut stages: Vec<StageProgress> = Vec::new();
+        for view in views {
+            let is_skipped = stages
+                .last()
+                .is_some_and(|it| it.state == CommitState::Superseded);
+            stages.push(StageProgress::of(facts, view, commit, is_skipped));
+        }
+        CommitProgress {
+            commit: commit.clone(),
+            stages,
+        }
+    }
+
+    /// Returns the progress as text, listing a stage's clusters if they differ; safe to print.
+    pub fn text(&self) -> String {
+        let mut rows: Vec<(String, CommitState, &str)> = Vec::new();
+        for stage in &self.stages {
+            rows.push((stage.name.clone(), stage.state, &stage.detail));
+            if stage
+                .clusters
+                .iter()
+                .any(|it| it.state != stage.clusters[0].state)
+            {
+                rows.extend(
+                    stage
+                        .clusters
+                        .iter()
+                        .map(|it| (format!("  {}", it.name), it.state, &it.detail[..])),
+                );
+            }
+        }
+        let width = rows.iter().map(|row| row.0.len()).max().unwrap_or_default();
+        let rows = rows
+            .iter()
+            .map(|(name, state, detail)| format!("{name:width$}  {:11}  {detail}", state.into_str()));
+        let approvals = self.stages.iter().filter(|it| it.needs_approval);
+        let approvals = approvals.map(|it| {
+            format!(
+                "`treekeeper approve {} {:.12}` approves it.",
+                it.name, self.commit
+            )
+        });
+        let lines = [format!("commit {}", self.commit)]
+            .into_iter()
+            .chain(rows)
+            .chain(approvals);
+        lines
+            .map(|line| printable(line.trim_end()).into_owned() + "\n")
+            .collect()
+    }
+
+    /// Returns the progress as JSON output, with the outcome of the wait that has `ended`, if there was one.
+    pub fn reply(&self, ended: Option<&Conclusion>) -> Reply<&CommitProgress> {
+        let outcome = match ended.map_or(Exit::Done, |it| it.exit) {
+            Exit::Done => OutcomeWord::Ok,
+            Exit::Unknown => OutcomeWord::Unknown,
+            _ => OutcomeWord::Failed,
+        };
+        Reply::new(
+            outcome,
+            ended.map(|it| Messages::of(&it.lines).1).unwrap_or_default(),
+            self,
+        )
+    }
+
+    /// Returns the outcome of waiting for a stage: its verdict, or with `timeout` the reason why it has none.
+    pub fn conclusion(&self, stage: &str, timeout: Option<&str>) -> Option<Conclusion> {
+        let place = self.stages.iter().position(|it| it.name == stage)?;
+        let own = &self.stages[place];
+        let is_holding =
+            |it: &&StageProgress| own.state == CommitState::Waiting && it.state == CommitState::Stopped;
+        let cause = self.stages[..place].iter().find(is_holding).unwrap_or(own);
+        let (exit, code) = match cause.state {
+            CommitState::Passed => {
+                return Some(Conclusion::done(format!(
+                    "{:.12} has passed stage {stage}.",
+                    self.commit
+                )));
+            }
+            CommitState::Failed | CommitState::Rejected | CommitState::Blocked => {
+                (Exit::Unhealthy, Code::DEPLOYMENT_FAILED)
+            }
+            CommitState::Stopped => (Exit::Stopped, Code::STOPPED),
+            CommitState::Superseded => (Exit::Unknown, Code::OUTCOME_UNKNOWN),
+            CommitState::Converging => timeout.and(Some((Exit::NotConverged, Code::NOT_CONVERGED)))?,
+            _ => timeout.and(Some((Exit::Unknown, Code::OUTCOME_UNKNOWN)))?,
+        };
+        let timeout = timeout.map(|it| format!("{it}: ")).unwrap_or_default();
+        let text = format!(
+            "{timeout}{:.12} has not passed stage {stage}: {}",
+            self.commit, cause.detail
+        );
+        let line = Line::Problem {
+            word: Word::Error,
+            code: Some(code),
+            text: printable(&text).into_owned(),
+        };
+        Some(Conclusion::new(exit, vec![line]))
+    }
+}
+
+impl StageProgress {
+    /// Returns a commit's progress in one stage. `is_skipped` means that the commit will never pass the previous stage.
+    fn of(facts: &Facts, view: &StageView, commit: &Revision, is_skipped: bool) -> StageProgress {
+        let mut needs_approval = false;
+        let mut cluster = |member: &Member| {
+            let (state, detail) = match member.verdict(commit) {
+                Some(verdict) => of_verdict(member, verdict),
+                None => {
+                    let wait = view.wait(member, commit);
+                    let found = without_verdict(facts, (member, commit), wait.as_ref(), is_skipped);
+                    needs_approval |=
+                        matches!(wait, Some(Wait::Approval { .. })) && found.0 != CommitState::Superseded;
+                    found
+                }
+            };
+            ClusterProgress {
+                name: member.name.clone(),
+                state,
+                detail,
+                checks: member
+                    .verdict(commit)
+                    .map(|it| it.checks.clone())
+                    .unwrap_or_default(),
+            }
+        };
+        let clusters: Vec<ClusterProgress> = facts.members_of(view.index).map(&mut cluster).collect();
+        let (state, detail) = match view.rejection(commit) {
+            Some(rejection) => {
+                let verdict = facts.member(&rejection.cluster).and_then(|it| it.verdict(commit));
+                let reason = verdict
+                    .and_then(|it| it.reason.as_ref())
+                    .filter(|_| rejection.cause == Cause::Failed);
+                let reason = reason.map(|it| format!(": {it}")).unwrap_or_default();
+                let state = if rejection.is_failure() {
+                    CommitState::Failed
+                } else {
+                    CommitState::Rejected
+                };
+                (state, format!("it {rejection}{reason}"))
+            }
+            None => summary(facts, &clusters, commit),
+        };
+        StageProgress {
+            name: facts.stages[view.index].name.clone(),
+            state,
+            detail,
+            needs_approval,
+            clusters,
+        }
+    }
+}
+
+/// Returns the state of the cluster that is furthest behind, with its name if the others are elsewhere.
+fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, String) {
+    let healthy_ms = |it: &ClusterProgress| Some(facts.member(&it.name)?.verdict(commit)?.healthy_ms);
+    let rank = |it: &&ClusterProgress| match it.state {
+        CommitState::Unknown => (CommitState::Unreachable, None),
+        CommitState::Soaking => (it.state, healthy_ms(it)),
+        state => (state, None),
+    };
+    let Some(last) = clusters.iter().min_by_key(rank) else {
+        return (CommitState::Unknown, String::new());
+    };
+    if clusters.iter().all(|it| it.state == last.state) {
+        return (last.state, last.detail.clone());
+    }
+    let passed = match clusters
+        .iter()
+        .filter(|it| it.state == CommitState::Passed)
+        .count()
+    {
+        0 => String::new(),
+        count => format!(
+            "; it has passed in {count} of {}",
+            counted(clusters.len(), "cluster")
+        ),
+    };
+    (last.state, format!("{}: {}{passed}", last.name, last.detail))
+}
+
+fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
+    let sentence = || {
+        verdict
+            .sentence()
+            .replacen(&format!("{:.12}", verdict.commit), "it", 1)
+    };
+    match (verdict.state, &member.unavailable, &member.standing.trouble) {
+        // The commit may have been rolled back since the record was last read.
+        (VerdictState::Passed, Some(cause @ Unavailable::Unreadable(_)), _) => of_unavailable(cause),
+        (VerdictState::Passed, ..) => (CommitState::Passed, String::new()),
+        (VerdictState::Failed, ..) => (CommitState::Failed, sentence()),
+        (VerdictState::RolledBack, ..) => (CommitState::Rejected, sentence()),
+        (VerdictState::Superseded, ..) => (CommitState::Superseded, sentence()),
+        (_, Some(cause), _) => of_unavailable(cause),
+        (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
+        (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
+        _ if member.standing.is_deploying => (CommitState::Deploying, "its sync is running".to_owned()),
+        _ => of_lag(member.standing.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
+    }
+}
+
+fn of_unavailable(cause: &Unavailable) -> (CommitState, String) {
+    match cause {
+        Unavailable::Unreachable(why) => (CommitState::Unreachable, why.clone()),
+        Unavailable::Unreadable(why) => (CommitState::Unknown, why.clone()),
+    }
+}
+
+fn of_lag(blocker: Option<&(ClusterBlocker, String)>) -> Option<(CommitState, String)> {
+    match blocker? {
+        (ClusterBlocker::Unknown, why) => Some((CommitState::Unknown, why.clone())),
+        (ClusterBlocker::Converging, why) => Some((CommitState::Converging, why.clone())),
+        _ => None,
+    }
+}
+
+fn without_verdict(
+    facts: &Facts,
+    (member, commit): (&Member, &Revision),
+    wait: Option<&Wait>,
+    is_skipped: bool,
+) -> (CommitState, String) {
+    let is_newer =
+        |other: &&Revision| facts.branch.age(commit).is_some() && facts.branch.is_newer(other, Some(commit));
+    let superseded = |by: &Revision| {
+        (
+            CommitState::Superseded,
+            format!("the newer commit {by:.12} has taken its place"),
+        )
+    };
+    // Without its verdicts, the cluster may as well have passed the commit.
+    let is_unknown = match wait {
+        Some(Wait::Rejected(_) | Wait::Stopped { .. }) => false,
+        Some(Wait::OtherCommit { .. } | Wait::Outdated { .. }) if member.current().is_none() => true,
+        _ => matches!(member.unavailable, Some(Unavailable::Unreadable(_))),
+    };
+    if is_unknown && let Some(cause) = &member.unavailable {
+        return of_unavailable(cause);
+    }
+    match (wait, member.current().filter(is_newer)) {
+        (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
+        (_, Some(newer)) => return superseded(newer),
+        (Some(Wait::OtherCommit { commit: other, .. }), _) if is_newer(&other) => return superseded(other),
+        (Some(Wait::NotPassed { stage }), _) if is_skipped => {
+            return (
+                CommitState::Superseded,
+                format!("a newer commit has taken its place in {stage}"),
+            );
+        }
+        (Some(wait @ Wait::Outdated { .. }), _) => return (CommitState::Superseded, wait.to_string()),
+        (Some(wait @ Wait::Stopped { .. }), _) => return (CommitState::Stopped, wait.to_string()),
+        (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
+        _ => {}
+    }
+    match (&member.unavailable, &member.standing.trouble, wait) {
+        (_, Some((ClusterBlocker::Stopped, why)), _) if member.unavailable.is_none() => {
+            (CommitState::Stopped, why.clone())
+        }
+        (None, None | Some((ClusterBlocker::Converging, _)), _) if facts.stop_due(member).is_some() => {
+            (CommitState::Stopped, STOP_DUE.to_owned())
+        }
+        (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
+        (Some(cause), ..) => of_unavailable(cause),
+        (_, Some(blocker), _) => of_lag(Some(blocker)).unwrap_or((CommitState::Waiting, blocker.1.clone())),
+        _ => (CommitState::Deploying, "its sync is due".to_owned()),
+    }
+}

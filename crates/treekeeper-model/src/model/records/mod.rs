@@ -1,0 +1,12 @@
+//! The formats of treekeeper's own znodes, and the result of reading them.
+
+pub mod audit;
+pub mod backup;
+pub mod cluster;
+pub mod fleet_stop;
+pub mod follow_up;
+pub mod hardening;
+pub mod history;
+pub mod lock_queue;
+pub(super) mod observed;
+pub mod pauses;

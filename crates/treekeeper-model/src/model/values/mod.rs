@@ -1,0 +1,8 @@
+//! The data of a znode: values, versions and their encodings.
+
+pub(super) mod codec;
+pub(super) mod data;
+pub mod python;
+pub(super) mod shared;
+pub(super) mod value;
+pub(super) mod version;

@@ -1,0 +1,12 @@
+//! Znodes and trees: paths, ACLs, links, and the rules that cover subtrees.
+
+pub mod acl;
+pub(super) mod encrypted;
+pub mod links;
+pub(super) mod live;
+pub(super) mod mount;
+pub(super) mod ownership;
+pub(super) mod path;
+pub mod protect;
+pub(super) mod subtrees;
+pub(super) mod tree;

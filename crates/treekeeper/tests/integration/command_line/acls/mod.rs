@@ -1,0 +1,7 @@
+//! ACLs: denials, rules, audits and hardening.
+
+pub(super) mod access;
+pub(super) mod acl_audit;
+pub(super) mod acl_rules;
+pub(super) mod hardening;
+pub(super) mod hardening_changes;

@@ -1,0 +1,9 @@
+//! Hosts and their agents.
+
+pub(super) mod agent;
+pub(super) mod agent_crashes;
+pub(super) mod agent_files;
+pub(super) mod agent_repairs;
+pub(super) mod hosts;
+pub(super) mod hosts_path;
+pub(super) mod rollouts;

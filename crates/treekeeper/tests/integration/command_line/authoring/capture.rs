@@ -1,0 +1,284 @@
+//! `capture`: drift becomes edits of a clone, and after their commit the plan is empty.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use insta::assert_snapshot;
+use treekeeper_testkit::repository::Repository;
+
+use crate::command_line::program::json::check;
+use crate::support::commands::scene::Scene;
+use crate::support::treekeeper::Output;
+
+const MOUNTS: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n\
+                      [[mount]]\nat = '/config/shop'\nfrom = 'shop.yaml'\nlayout = 'leaves'\n";
+
+/// Runs treekeeper in a directory of the work tree.
+fn run(scene: &Scene, directory: &str, arguments: &[&str], status: i32) -> Output {
+    let directory = scene.repository.path().join(directory);
+    scene.treekeeper.run_in(&directory, arguments).expect(status)
+}
+
+/// Commits the work tree, checks that nothing is left to do, and returns the lines that the commit changes.
+fn commit(scene: &Scene) -> String {
+    scene.repository.git(&["add", "--all", "."]);
+    scene.repository.commit_index("captured");
+    let plan = scene.printed(&["plan"]);
+    assert!(plan.contains("Nothing to change"), "{plan}");
+    let diff = scene
+        .repository
+        .git(&["show", "--format=", "--unified=0", "--no-renames"]);
+    let is_shown = |line: &&str| line.starts_with(['+', '-']) && !line.contains("/dev/null");
+    diff.lines().filter(is_shown).collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn drift_of_every_source_goes_to_its_layer() {
+    let scene = Scene::new();
+    scene.commit(
+        "first",
+        &[
+            ("base/treekeeper.toml", MOUNTS),
+            (
+                "base/crm.zk",
+                "# CRM\n/crm\n  threads = 3  # enough\n  host = 'localhost'\n  /old\n",
+            ),
+            ("base/solr/shop/schema.xml", "<schema/>\n"),
+            ("base/solr/shop/lang/stop.txt", "the\n"),
+            (
+                "base/shop.yaml",
+                "server:\n  port: 8080 # http\n  host: localhost\n",
+            ),
+            ("envs/prod/treekeeper.toml", MOUNTS),
+            ("envs/prod/crm.zk", "/crm\n  host = 'db'\n"),
+            ("envs/prod/solr/shop/config.xml", "<config/>\n"),
+            ("envs/prod/shop.yaml", "server:\n  host: shop\n"),
+        ],
+    );
+    scene.configure("[git]\npath = ['base', 'envs/prod']\n");
+    scene.said(&["sync"]);
+    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 0)), @"Nothing to capture: the live tree matches <first short>.");
+    let session = &scene.session;
+    session.set("/crm", br#"{"host":"db2","threads":4}"#);
+    session.delete("/crm/old");
+    session.create("/crm/new", br#"{"n":1}"#);
+    session.create_ephemeral("/crm/worker", b"");
+    session.set("/configs/shop/schema.xml", b"<schema version='2'/>\n");
+    session.delete_tree("/configs/shop/lang");
+    session.create("/configs/blog", b"");
+    session.create("/configs/blog/logo", b"\xff\x00");
+    session.set("/config/shop/server/port", b"9090");
+    session.set("/config/shop/server/host", b"shop2");
+    session.create("/config/shop/password", b"hunter2");
+    let schema = scene.repository.path().join("base/solr/shop/schema.xml");
+    fs::set_permissions(&schema, fs::Permissions::from_mode(0o640)).unwrap();
+    let live = scene.freeze();
+    check(
+        "capture",
+        &run(&scene, ".", &["capture", "--dry-run", "--json"], 0).stdout,
+        "dry run",
+    );
+    assert_eq!(scene.repository.git(&["status", "--porcelain"]), "");
+    assert_snapshot!(scene.both(&run(&scene, ".", &["capture", "/crm/new", "/crm/old"], 0)), @"
+    created /crm/new (envs/prod/crm.zk)
+    deleted /crm/old (base/crm.zk)
+    Captured 2 znodes in 2 files.
+    hint: review the changes with `git status` and `git diff`, then commit and push them
+    ");
+    assert_snapshot!(scene.both(&run(&scene, "envs/prod", &["capture"], 0)), @"
+    created /config/shop/password (envs/prod/shop.yaml)
+    changed /config/shop/server/host (envs/prod/shop.yaml)
+    changed /config/shop/server/port (base/shop.yaml)
+    created /configs/blog
+    created /configs/blog/logo (envs/prod/solr/blog/logo)
+    deleted /configs/shop/lang
+    deleted /configs/shop/lang/stop.txt (base/solr/shop/lang/stop.txt)
+    changed /configs/shop/schema.xml (base/solr/shop/schema.xml)
+    changed /crm (base/crm.zk, envs/prod/crm.zk)
+    created /crm/new (already in the working copy)
+    deleted /crm/old (already in the working copy)
+    Captured 11 znodes in 7 files.
+    warning: envs/prod/shop.yaml contains something that looks like a secret; check it before you commit it
+    hint: review the changes with `git status` and `git diff`, then commit and push them
+    ");
+    assert_eq!(scene.freeze(), live, "capture only reads ZooKeeper");
+    assert_eq!(fs::metadata(&schema).unwrap().permissions().mode() & 0o777, 0o640);
+    assert!(!scene.repository.path().join("base/solr/shop/lang").exists());
+    assert_snapshot!(commit(&scene), @"
+    --- a/base/crm.zk
+    +++ b/base/crm.zk
+    -  threads = 3  # enough
+    +  threads = 4  # enough
+    -  /old
+    --- a/base/shop.yaml
+    +++ b/base/shop.yaml
+    -  port: 8080 # http
+    +  port: 9090 # http
+    --- a/base/solr/shop/lang/stop.txt
+    -the
+    --- a/base/solr/shop/schema.xml
+    +++ b/base/solr/shop/schema.xml
+    -<schema/>
+    +<schema version='2'/>
+    --- a/envs/prod/crm.zk
+    +++ b/envs/prod/crm.zk
+    -  host = 'db'
+    +  host = 'db2'
+    +  /new
+    +    n = 1
+    --- a/envs/prod/shop.yaml
+    +++ b/envs/prod/shop.yaml
+    -  host: shop
+    +  host: shop2
+    +password: hunter2
+    ");
+}
+
+#[test]
+fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
+    let scene = Scene::new();
+    let settings = format!("{MOUNTS}[[validate]]\npaths = ['/configs/*.xml']\nformat = 'xml'\n");
+    scene.commit(
+        "first",
+        &[
+            (".gitignore", "*.log\n"),
+            ("trees/treekeeper.toml", &settings),
+            ("trees/solr/a.xml", "<a/>"),
+            ("trees/solr/b.txt", "b"),
+            ("trees/solr/file", "data"),
+            ("trees/shop.yaml", "a: 1\nb: 1\n"),
+        ],
+    );
+    scene.configure("[git]\npath = 'trees'\n");
+    scene.said(&["sync"]);
+    let file = |name: &str| scene.repository.path().join("trees").join(name);
+    fs::write(file("solr/b.txt"), "mine").unwrap();
+    fs::write(file("shop.yaml"), "# Mine\na: 1\nb: mine\n").unwrap();
+    scene.session.set("/configs/a.xml", b"<a");
+    scene.session.set("/configs/b.txt", b"theirs");
+    scene.session.create("/configs/.git", b"");
+    scene.session.create("/configs/c.log", b"");
+    scene.session.create("/configs/file/child", b"c");
+    scene.session.set("/config/shop/a", b"2");
+    scene.session.create("/config/shop/binary", b"\xff");
+    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 1)), @"
+    changed /config/shop/a (trees/shop.yaml)
+    created /configs/c.log (trees/solr/c.log)
+    created /configs/file/child (trees/solr/file, trees/solr/file/.znode-data, trees/solr/file/child)
+    Captured 3 znodes in 5 files.
+    warning: git ignores trees/solr/c.log: add it with `git add --force`
+    warning: /config/shop/binary was created, but cannot be captured: its data is not UTF-8
+    warning: /configs/.git was created, but cannot be captured: git cannot store a file with this name
+    warning: /configs/a.xml was changed, but cannot be captured: /configs/a.xml is not well-formed XML: there is no complete root element
+    warning: /configs/b.txt was changed, but cannot be captured: the working copy has a different change to it, which is not deployed
+    error[TK1150]: the drift of 4 znodes was not captured
+    hint: `treekeeper diff` shows it; edit the files manually, or let a sync revert it
+    ");
+    let text = |name: &str| fs::read_to_string(file(name)).unwrap();
+    assert_eq!(text("shop.yaml"), "# Mine\na: 2\nb: mine\n");
+    let texts = [
+        "solr/a.xml",
+        "solr/b.txt",
+        "solr/file/.znode-data",
+        "solr/file/child",
+    ]
+    .map(text);
+    assert_eq!(texts, ["<a/>", "mine", "data", "c"]);
+    check(
+        "capture",
+        &run(&scene, ".", &["capture", "--json"], 1).stdout,
+        "incomplete",
+    );
+    fs::write(file("shop.yaml"), "a: [").unwrap();
+    check(
+        "invalid",
+        &run(&scene, ".", &["capture", "--json"], 1).stdout,
+        "broken files",
+    );
+    assert!(
+        run(&scene, ".", &["capture", "/elsewhere"], 1)
+            .stderr
+            .contains("TK1127")
+    );
+    assert_snapshot!(scene.refusal(&["capture"], 1), @"
+    error[TK1151]: HOME is not in a clone of a git repository
+    hint: clone the repository, and run the command there
+    ");
+}
+
+#[test]
+fn nothing_is_written_through_a_symbolic_link() {
+    let settings = "[[mount]]\nat = '/configs'\nfrom = 'solr/shop'\nlayout = 'files'\n";
+    let scene = Scene::synced(&[("treekeeper.toml", settings), ("solr/shop/a", "1")]);
+    let (inside, outside) = (
+        scene.repository.path().join("solr"),
+        scene.repository.place("outside"),
+    );
+    fs::rename(&inside, &outside).unwrap();
+    std::os::unix::fs::symlink(&outside, &inside).unwrap();
+    scene.session.set("/configs/a", b"2");
+    assert!(run(&scene, ".", &["capture"], 1).stderr.contains("symbolic link"));
+    assert_eq!(fs::read(outside.join("shop/a")).unwrap(), b"1");
+}
+
+#[test]
+fn export_warns_about_each_file_with_a_secret() {
+    let scene = Scene::new();
+    let long = format!(
+        "{}password=hunter2\n",
+        "# A long text is a file of its own.\n".repeat(40)
+    );
+    for (path, data) in [
+        ("/app", ""),
+        ("/app/db.password", "hunter2"),
+        ("/app/host", "db"),
+        ("/app/more", ""),
+        ("/app/more/long", &long),
+        ("/app/more/security.json", r#"{"credentials":{"solr":"hunter2"}}"#),
+    ] {
+        scene.session.create(path, data.as_bytes());
+    }
+    let exports = [
+        "--layout files /app files",
+        "--layout leaves --mount /app keys.yaml",
+        "/app --output app.zk",
+        "/app/more/long --output long.zk --values values",
+        "/app/host --output host.zk",
+    ];
+    let said = exports.map(|line| {
+        let arguments: Vec<&str> = ["export", "--quiet"].into_iter().chain(line.split(' ')).collect();
+        run(&scene, ".", &arguments, 0).stderr
+    });
+    assert_snapshot!(said.concat(), @"
+    warning: files/db.password contains something that looks like a secret; check it before you commit it
+    warning: files/more/long contains something that looks like a secret; check it before you commit it
+    warning: files/more/security.json contains something that looks like a secret; check it before you commit it
+    warning: keys.yaml contains something that looks like a secret; check it before you commit it
+    warning: app.zk contains something that looks like a secret; check it before you commit it
+    warning: values/app/more/long contains something that looks like a secret; check it before you commit it
+    ");
+    let json = run(
+        &scene,
+        ".",
+        &["export", "--json", "/app", "--output", "app.zk"],
+        0,
+    )
+    .stdout;
+    check("export", &json, "secrets");
+    assert!(json.contains("\"secret_files\": [\n    \"app.zk\""), "{json}");
+}
+
+#[test]
+fn a_clone_without_the_deployed_commit_gets_a_warning() {
+    let scene = Scene::new();
+    scene.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
+    scene.said(&["sync"]);
+    scene.session.set("/app", br#"{"n":2}"#);
+    let other = Repository::new();
+    other.commit(&[("other.zk", "/other\n")]);
+    let said = scene
+        .treekeeper
+        .run_in(&other.path(), &["capture", "--dry-run"])
+        .stderr;
+    assert!(said.contains("this clone lacks the deployed commit"), "{said}");
+}

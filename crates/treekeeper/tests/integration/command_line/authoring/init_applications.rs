@@ -1,0 +1,275 @@
+//! `init` beside the runtime state of known and unknown applications.
+
+use std::fs;
+
+use insta::assert_snapshot;
+
+use super::init::{expect_idle_sync, fill, init};
+use crate::support::commands::scene::Scene;
+
+/// Creates a znode with the value 0 at each of these paths.
+fn fill_state(scene: &Scene, paths: &str) {
+    fill(
+        scene,
+        &paths
+            .split_whitespace()
+            .map(|path| (path, "0"))
+            .collect::<Vec<_>>(),
+    );
+}
+
+/// Fails if a repair, which overwrites all drift, would change a znode.
+fn expect_nothing_to_repair(scene: &Scene) {
+    let before = scene.freeze_tree();
+    scene.said(&["sync", "--repair"]);
+    assert_eq!(scene.freeze_tree(), before);
+}
+
+#[test]
+fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_later() {
+    let scene = Scene::new();
+    fill_state(
+        &scene,
+        "/db/eu/orders/initialize /db/eu/orders/status /db/eu/orders/sync /db/eu/orders/members \
+         /olap/main/task_queue/ddl /olap/main/01/shop/hits/replicas/r1 /olap/main/01/shop/hits/log /olap/main/udf/f.sql \
+         /hb/hbaseid /hb/table/t /flows/a/leaders/Primary_Node /flows/a/components/c /bus/eu/brokers/ids /bus/eu/controller_epoch \
+         /mq/managed-ledgers/t /mq/admin/clusters/c /jobs/c1/leader/dispatcher/connection_info /topo/assignments/t \
+         /topo/supervisors /olap2/P/IDEALSTATES/t /otter/canal/destinations/shop/1001/cursor \
+         /rpc/org.Shop/providers /rpc/org.Shop/configurators /search/eu/live_nodes /team/treekeeper/state /team/app",
+    );
+    fill(
+        &scene,
+        &[
+            (
+                "/db/eu/orders/config",
+                r#"{"password_encryption":"scram-sha-256"}"#,
+            ),
+            ("/olap/main/remote_servers", "<shard/>"),
+            ("/olap/main/config/macros", "<a>1</a>"),
+            ("/olap/main/config/backups", "8"),
+            ("/stats/config/remote_servers", "<shard/>"),
+            ("/rpc/config/dubbo/dubbo.properties", "a=1\n"),
+            ("/search/eu/security.json", "{}"),
+            ("/search/eu/configs/shop/solrconfig.xml", "<config/>"),
+            ("/settings/shop/spring.application.name", "shop"),
+            ("/db/eu/notes", r#"{"owner":"dba"}"#),
+        ],
+    );
+    assert_snapshot!(init(&scene).split("\nTo reload").next().unwrap(), @"
+    Managed:
+      /db/eu/notes               znodes/notes (files, 1 znode)
+      /db/eu/orders/config       patroni/orders.json (files, 1 znode)
+      /olap/main/config          clickhouse/config (files, 3 znodes)
+      /olap/main/remote_servers  clickhouse/remote_servers (files, 1 znode)
+      /rpc/config                dubbo/config (files, 3 znodes)
+      /search/eu/configs         solr/configs (files, 3 znodes)
+      /settings/shop             spring/shop.yaml (leaves, 2 znodes)
+      /stats/config              clickhouse/config-2 (files, 2 znodes)
+
+    Not managed:
+      /bus                                  Kafka's runtime state
+      /db/eu/orders/initialize              Patroni's runtime state
+      /db/eu/orders/members                 Patroni's runtime state
+      /db/eu/orders/status                  Patroni's runtime state
+      /db/eu/orders/sync                    Patroni's runtime state
+      /flows                                NiFi's runtime state
+      /hb                                   HBase's runtime state
+      /jobs                                 Flink's runtime state
+      /mq                                   Pulsar's runtime state
+      /olap/main/01                         ClickHouse's runtime state
+      /olap/main/task_queue                 ClickHouse's runtime state
+      /olap/main/udf                        ClickHouse's runtime state
+      /olap2                                Pinot's or Helix's runtime state
+      /otter                                Canal's runtime state
+      /rpc/org.Shop                         Dubbo's registry
+      /search/eu/live_nodes                 Solr's runtime state
+      /search/eu/security.json              Solr's placeholder, which its Security API fills
+      /team                                 treekeeper manages it through a chroot
+      /topo                                 Storm's runtime state
+      /rpc/config/mapping                   written by Dubbo's providers
+      /search/eu/configs/._designer_*       written by Solr's APIs
+      /search/eu/configs/*/configoverlay.json  written by Solr's APIs
+      /search/eu/configs/*/params.json      written by Solr's APIs
+      /search/eu/configs/*/_*.json          written by Solr's APIs
+    ");
+    expect_idle_sync(&scene);
+    fill_state(
+        &scene,
+        "/db/eu/orders/failover /db/eu/billing/initialize /olap/main/01/shop/new/replicas/r1 /olap/main/users/u \
+         /stats/tables/01/t/replicas/r1 \
+         /jobs/c2/leader /rpc/org.New/providers /search/eu/aliases.json /search/eu/configs/._designer_a/solrconfig.xml",
+    );
+    for path in [
+        "/db/eu/orders/status",
+        "/search/eu/security.json",
+        "/hb/table/t",
+        "/olap/main/udf/f.sql",
+    ] {
+        scene.session.set(path, b"1");
+    }
+    expect_nothing_to_repair(&scene);
+}
+
+#[test]
+fn an_application_below_many_siblings_is_left_out_of_their_mount() {
+    let scene = Scene::new();
+    let siblings: String = (0..301).map(|number| format!("/apps/n{number} ")).collect();
+    fill_state(&scene, &(siblings + "/apps/z/hb/hbaseid"));
+    assert_snapshot!(init(&scene), @"
+    Managed:
+      /apps  znodes/apps (files, 303 znodes)
+
+    Not managed:
+      /apps/z/hb  HBase's runtime state
+    ");
+    expect_idle_sync(&scene);
+    scene.session.set("/apps/z/hb/hbaseid", b"1");
+    expect_nothing_to_repair(&scene);
+}
+
+#[test]
+fn unknown_state_is_named_with_a_command_that_adopts_it() {
+    let scene = Scene::new();
+    fill_state(
+        &scene,
+        "/elected/term /cursors/a /mixed/a /mixed/b /mixed/c /mixed/d /mixed/runs",
+    );
+    fill(
+        &scene,
+        &[
+            ("/packed/a", "\0\x01"),
+            ("/files/trust.jks", "\0\x01"),
+            ("/crm", r#"{"threads":3}"#),
+            ("/crm/providers", ""),
+        ],
+    );
+    scene.session.create_ephemeral("/elected/leader", b"a");
+    scene
+        .session
+        .create_ephemeral("/crm/providers/10.0.0.1:80", br#"{"pid":1}"#);
+    for _ in 0..60 {
+        scene.session.set("/cursors/a", b"1");
+        scene.session.set("/mixed/runs", b"1");
+        scene.session.set("/crm", br#"{"threads":3}"#);
+    }
+    let said = init(&scene);
+    assert_snapshot!(without_servers(&said), @"
+    Managed:
+      /crm    crm.zk (tree file, 2 znodes)
+      /files  znodes/files (files, 2 znodes)
+      /mixed  znodes/mixed (files, 5 znodes)
+
+    Not managed:
+      /cursors     it looks like an application's state: /cursors/a was rewritten 60 times
+      /elected     it looks like an application's state: /elected/leader is ephemeral
+      /packed      it looks like an application's state: /packed/a holds binary data
+      /mixed/runs  it looks like an application's state: it was rewritten 60 times
+
+    To adopt a subtree that only looks like an application's state:
+      treekeeper export --layout files --mount /cursors adopted/cursors
+      treekeeper export --layout files --mount /elected adopted/elected
+      treekeeper export --layout files --mount /packed adopted/packed
+      treekeeper export --layout files --mount /mixed/runs adopted/mixed-runs  # and delete its line from [ownership] in treekeeper.toml
+    ");
+    let command = said
+        .lines()
+        .find(|line| line.contains("--mount /cursors"))
+        .unwrap();
+    let words: Vec<&str> = command
+        .split_whitespace()
+        .skip_while(|word| *word != "--layout")
+        .collect();
+    scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &[&["export"], &words[..]].concat())
+        .expect(0);
+    scene.repository.git(&["add", "--all"]);
+    expect_idle_sync(&scene);
+    scene.session.set("/cursors/a", b"2");
+    assert!(scene.treekeeper.run(&["diff"]).stdout.contains("/cursors/a"));
+}
+
+/// Removes the option that differs from run to run.
+pub fn without_servers(text: &str) -> String {
+    let mut parts = text.split(" --zookeeper ");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, rest| {
+        text + rest.trim_start_matches(|it: char| !it.is_whitespace())
+    })
+}
+
+#[test]
+fn a_file_that_does_not_parse_is_excluded_by_name_and_the_rule_stays() {
+    let scene = Scene::new();
+    fill(
+        &scene,
+        &[
+            ("/app/a.xml", "<a/>"),
+            ("/app/caches.xml", "<a/><b/>"),
+            ("/app/b.json", "{"),
+        ],
+    );
+    assert_snapshot!(init(&scene), @"
+    Managed:
+      /app  znodes/app (files, 4 znodes)
+
+    Managed, but not validated:
+      /app/caches.xml  it is not well-formed XML; the rule excludes it
+      /app/b.json      it is not valid JSON; there is no rule for /app/**/*.json
+    ");
+    scene.repository.commit_index("adopted");
+    scene.said(&["sync"]);
+    fs::write(scene.repository.path().join("znodes/app/a.xml"), "<a>").unwrap();
+    let said = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &["validate"])
+        .expect(1)
+        .stderr;
+    assert!(
+        said.contains("/app/a.xml is not well-formed") && !said.contains("caches.xml is not"),
+        "{said}"
+    );
+}
+
+#[test]
+fn decrypted_data_is_never_staged_from_any_chroot() {
+    let scene = crate::command_line::sources::ciphertext::decrypting();
+    let settings = crate::command_line::sources::ciphertext::SETTINGS;
+    scene.commit(
+        "first",
+        &[
+            ("treekeeper.toml", settings),
+            ("m/in/motto.age", "Pl4nt3d"),
+            ("m/in/plain", "1"),
+        ],
+    );
+    scene.said(&["sync"]);
+    let inner = Scene::on(&format!("{}/m", scene.connect));
+    for (scene, directory) in [(&scene, "whole"), (&inner, "inner")] {
+        let directory = scene.repository.place(directory);
+        fs::create_dir_all(&directory).unwrap();
+        let said = scene
+            .treekeeper
+            .run_in(&directory, &["init", "--yes"])
+            .expect(0)
+            .stdout;
+        assert!(
+            said.contains("/in/motto  it holds data that treekeeper decrypted"),
+            "{said}"
+        );
+        let staged = scene
+            .repository
+            .git(&["-C", directory.to_str().unwrap(), "diff", "--cached"]);
+        assert!(
+            staged.contains("in/plain") && !staged.contains("Pl4nt3d"),
+            "{staged}"
+        );
+    }
+    scene.session.set("/treekeeper/state", b"damaged");
+    let directory = scene.repository.place("damaged");
+    let said = scene.refusal(&["init", "--yes", directory.to_str().unwrap()], 1);
+    assert!(
+        said.contains("cannot read /treekeeper/state") && !directory.exists(),
+        "{said}"
+    );
+}

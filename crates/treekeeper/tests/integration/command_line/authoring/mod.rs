@@ -1,0 +1,12 @@
+//! The commands that check or write the files of a repository.
+
+pub(super) mod capture;
+pub(super) mod committed_files;
+pub(super) mod doubtful;
+pub(super) mod exported_files;
+pub(super) mod exports;
+pub(super) mod fmt;
+pub(super) mod init;
+pub(super) mod init_applications;
+pub(super) mod sarif;
+pub(super) mod validate;

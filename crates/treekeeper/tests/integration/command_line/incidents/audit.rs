@@ -1,0 +1,96 @@
+//! `audit`: what the command line records, and how much of it is kept.
+
+use insta::assert_snapshot;
+use serde_json::Value;
+
+use crate::command_line::program::json::check;
+use crate::support::commands::scene::Scene;
+
+fn entries(scene: &Scene) -> Vec<Value> {
+    let log = scene.treekeeper.stdout(&["audit", "--json"]);
+    check("audit", &log, "audit");
+    let log: Value = serde_json::from_str(&log).expect("JSON");
+    log["entries"].as_array().expect("entries").clone()
+}
+
+#[test]
+fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let run = |line: &str, status| {
+        drop(
+            scene
+                .treekeeper
+                .run(&line.split(' ').collect::<Vec<_>>())
+                .expect(status),
+        )
+    };
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    run("stop --reason fire", 0);
+    run("sync", 5);
+    run("rollback 1 --dry-run", 1);
+    run("sync --force --reason fixed", 0);
+    run("sync --force", 0);
+    run("pause --sync --until 2099-01-01T00:00Z", 0);
+    run("resume --sync", 0);
+    run("resume", 1);
+    run("rollback 1", 0);
+    run("unpin", 0);
+    run("restore 9", 1);
+    scene.session.create_if_absent("/hosts-lock", b"");
+    scene.session.create("/hosts-lock/x__lock__0000000001", b"");
+    run("lock break x__lock__0000000001", 0);
+    let line = |entry: &Value| {
+        format!(
+            "{}: {} ({}) {} {}\n",
+            entry["action"], entry["request"], entry["reason"], entry["state"], entry["exit_code"]
+        )
+    };
+    let entries = entries(&scene);
+    assert_snapshot!(entries.iter().rev().map(line).collect::<String>().replace('"', ""), @"
+    stop: stop (fire) succeeded 0
+    sync: sync by force (fixed) succeeded 0
+    pause: pause automatic syncs until 2099-01-01T00:00:00Z (null) succeeded 0
+    resume: resume automatic syncs (null) succeeded 0
+    resume: resume (null) refused 1
+    rollback: rollback 1 (null) succeeded 0
+    unpin: unpin (null) succeeded 0
+    restore: restore backup 9 (null) failed 1
+    lock-break: lock break of x__lock__0000000001 (null) succeeded 0
+    ");
+    let rollback = scene
+        .treekeeper
+        .stdout(&["audit", entries[3]["id"].as_str().expect("an id")]);
+    assert!(
+        rollback.contains("rollback 1: Rolled back to ") && rollback.contains("~ /a"),
+        "{rollback}"
+    );
+}
+
+#[test]
+fn the_last_thousand_entries_are_kept_and_a_damaged_one_is_counted() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene.said(&["stop", "--reason", "the oldest"]);
+    let first = scene.session.children("/treekeeper/audit").remove(0);
+    let data = scene.session.text(&format!("/treekeeper/audit/{first}"));
+    let id = first.split('-').next().expect("an id");
+    for number in 1..1_000 {
+        let copy = data
+            .replace(id, &number.to_string())
+            .replace("the oldest", "a copy");
+        scene
+            .session
+            .create_candidate(&format!("/treekeeper/audit/{number}-"), copy.as_bytes());
+    }
+    scene.said(&["resume"]);
+    let kept = entries(&scene);
+    assert_eq!(
+        (kept.len(), &kept[0]["action"], &kept[999]["id"]),
+        (1_000, &"resume".into(), &"1".into())
+    );
+    assert_eq!(scene.session.children("/treekeeper/audit").len(), 1_000);
+    scene
+        .session
+        .create_candidate("/treekeeper/audit/x-", b"not JSON");
+    let said = scene.treekeeper.run(&["audit"]).expect(0).stderr;
+    assert_eq!(said, "warning: The audit log has 1 znode that cannot be read.\n");
+}

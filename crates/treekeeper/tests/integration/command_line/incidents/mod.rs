@@ -1,0 +1,15 @@
+//! Inspecting and operating one cluster.
+
+pub(super) mod audit;
+pub(super) mod blame;
+pub(super) mod data;
+pub(super) mod doctor;
+pub(super) mod lock;
+pub(super) mod operator;
+pub(super) mod rollback;
+pub(super) mod status;
+pub(super) mod stops;
+pub(super) mod unreadable;
+pub(super) mod unreadable_hosts;
+pub(super) mod unreadable_pauses;
+pub(super) mod unreadable_records;

@@ -1,0 +1,9 @@
+//! Drift, and znodes that other clients own.
+
+pub(super) mod backups;
+pub(super) mod drift;
+pub(super) mod never_overwrite;
+pub(super) mod on_drift;
+pub(super) mod owned_files;
+pub(super) mod restores;
+pub(super) mod shared_trees;

@@ -1,0 +1,8 @@
+//! Plans and their formats.
+
+pub(super) mod against;
+pub(super) mod formats;
+pub(super) mod markdown;
+pub(super) mod saved_plans;
+pub(super) mod server_checks;
+pub(super) mod worktree;

@@ -1,0 +1,218 @@
+//! Notifications reach people once they are news, at least once, and hold up nothing.
+
+use std::fs;
+use std::net::TcpListener;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
+
+use super::receiver::{Received, Receiver, Reply};
+use super::webhooks::mac;
+use crate::command_line::program::json::check;
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get};
+use crate::support::treekeeper::Treekeeper;
+
+/// Returns a section that posts to `url`.
+fn post(treekeeper: &Treekeeper, name: &str, url: &str) -> String {
+    let secret = treekeeper
+        .file("signing-secret", "a secret that signs requests")
+        .display()
+        .to_string();
+    format!("[[notify]]\nname = {name:?}\nurl = \"{url}/canary\"\nsecret = {{ file = {secret:?} }}\n")
+}
+
+/// Returns the ids of requests, without their random ends.
+fn events(received: &[Received]) -> Vec<String> {
+    let event = |request: &Received| {
+        let (event, random) = request.header("webhook-id").rsplit_once('-').expect("an id");
+        assert_eq!(request.json()["id"], request.header("webhook-id"));
+        assert_eq!(random.len(), 32);
+        event.to_owned()
+    };
+    received.iter().map(event).collect()
+}
+
+#[test]
+fn a_command_a_server_and_a_chat_are_notified() {
+    let (server, chat) = (
+        Receiver::start(&[Reply::Status(204)]),
+        Receiver::start(&[Reply::Status(200)]),
+    );
+    let desk = Desk::configured(SECRET, |treekeeper| {
+        let slack = treekeeper.file("slack", format!("{}/services/canary\n", chat.url));
+        let slack = slack.display().to_string();
+        let post = post(treekeeper, "server", &server.url);
+        let log = treekeeper.home().join("notified").display().to_string();
+        format!(
+            "cluster = 'production'\n{post}[[notify]]\nslack = {{ file = {slack:?} }}\nevents = ['stopped']\n\
+             [[notify]]\ncommand = ['sh', '-c', 'cat >> \"$0\"; echo >> \"$0\"', {log:?}]\n"
+        )
+    });
+    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    server.wait_for(1);
+    desk.treekeeper.run(&["stop", "--reason", "a <test>"]).expect(0);
+    let received = server.wait_for(2);
+    assert_eq!(events(&received), ["1-synced", "2-stopped"]);
+    for request in &received {
+        check("notification", &request.text, "a request");
+        let signed = format!(
+            "{}.{}.{}",
+            request.header("webhook-id"),
+            request.header("webhook-timestamp"),
+            request.text
+        );
+        let signature = STANDARD.encode(mac(b"a secret that signs requests", signed.as_bytes()));
+        assert_eq!(request.header("webhook-signature"), format!("v1,{signature}"));
+    }
+    assert_eq!(received[0].json()["cluster"], "production");
+    let chat = chat.wait_for(1);
+    assert_eq!(chat.len(), 1);
+    let text = chat[0].json()["text"].as_str().unwrap_or_default().to_owned();
+    assert!(
+        text.starts_with("production: ALL STOP") && text.contains("a &lt;test&gt;"),
+        "{text}"
+    );
+    let log = desk.treekeeper.home().join("notified");
+    let logged = || fs::read_to_string(&log).unwrap_or_default();
+    wait("the command", || logged().lines().count() == 2);
+    assert_eq!(logged().lines().next(), Some(received[0].text.as_str()));
+    let delivered = "treekeeper_notifications_total{sink=\"server\",outcome=\"delivered\"} 2";
+    wait("the metric", || get(&address, "/metrics").1.contains(delivered));
+    let said = daemon.messages_until_ended("-TERM");
+    assert!(!said.contains("canary"), "{said}");
+}
+
+#[test]
+fn a_notification_is_sent_until_it_is_answered() {
+    let replies = [
+        Reply::Status(404),
+        Reply::Lost,
+        Reply::Busy,
+        Reply::Late,
+        Reply::Status(200),
+    ];
+    let server = Receiver::start(&replies);
+    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
+    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    assert_eq!(events(&server.wait_for(4)), ["1-synced"; 4]);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let received = server.wait_for(5);
+    assert_eq!(received[0].text, received[3].text);
+    assert_eq!(events(&received[4..]), ["2-synced"]);
+    assert_eq!(received[4].json()["commit"], commit);
+}
+
+#[test]
+fn who_refuses_or_hangs_holds_up_nobody() {
+    let (gone, hanging, well) = (
+        Receiver::start(&[Reply::Status(410)]),
+        Receiver::start(&[Reply::Never]),
+        Receiver::start(&[Reply::Status(200)]),
+    );
+    let desk = Desk::configured(SECRET, |treekeeper| {
+        let servers = [("gone", &gone), ("hanging", &hanging), ("well", &well)];
+        servers
+            .map(|(name, server)| post(treekeeper, name, &server.url))
+            .concat()
+    });
+    let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
+    let line = daemon.line_with("notifications to gone");
+    let line = line.replace(&gone.url, "http://HOST");
+    assert_snapshot!(line, @"warning: notifications to gone are disabled until the configuration is reloaded: http://HOST answered 410");
+    hanging.wait_for(1);
+    // Another file's change enables nobody again.
+    desk.treekeeper
+        .file("hook-secret", "another secret of some length");
+    daemon.line_with("Reloaded the changed");
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    desk.wait_for(&commit);
+    assert_eq!(events(&well.wait_for(2)), ["1-synced", "2-synced"]);
+    assert_eq!((gone.received().len(), hanging.received().len()), (1, 1));
+}
+
+#[test]
+fn who_comes_next_sends_what_waits() {
+    let server = Receiver::start(&[Reply::Never, Reply::Status(200)]);
+    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
+    let (daemon, _) = desk.serve(&["--poll", RARELY]);
+    server.wait_for(1);
+    daemon.signal("-KILL");
+    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    assert_eq!(events(&server.wait_for(2)), ["1-synced"; 2]);
+    wait("an empty outbox", || {
+        desk.session
+            .text("/treekeeper/outbox")
+            .contains("\"messages\":[]")
+    });
+}
+
+#[test]
+fn ids_differ_between_clusters_and_a_whsec_secret_is_decoded() {
+    let server = Receiver::start(&[Reply::Status(200)]);
+    let desk = || {
+        Desk::configured(SECRET, |treekeeper| {
+            let section = post(treekeeper, "server", &server.url);
+            treekeeper.file("signing-secret", format!("whsec_{}\n", STANDARD.encode([7; 32])));
+            section
+        })
+    };
+    let desks = [desk(), desk()];
+    let _daemons = desks.each_ref().map(|desk| desk.serve(&["--poll", RARELY]));
+    let received = server.wait_for(2);
+    let [id, time] = ["webhook-id", "webhook-timestamp"].map(|name| received[0].header(name));
+    assert_ne!(id, received[1].header("webhook-id"));
+    let signature = mac(&[7; 32], format!("{id}.{time}.{}", received[0].text).as_bytes());
+    assert_eq!(
+        received[0].header("webhook-signature"),
+        format!("v1,{}", STANDARD.encode(signature))
+    );
+}
+
+#[test]
+fn a_redirect_is_followed_within_the_origin_only() {
+    let elsewhere = Receiver::start(&[Reply::Status(200)]);
+    let away = format!("307 x\r\nLocation: {}/canary", elsewhere.url).leak();
+    let replies = [
+        Reply::Full(away, ""),
+        Reply::Full("308 x\r\nLocation: /moved", ""),
+        Reply::Status(200),
+    ];
+    let server = Receiver::start(&replies);
+    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
+    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    let received = server.wait_for(3);
+    assert_eq!(received[2].line, "POST /moved HTTP/1.1");
+    assert_eq!(received[2].text, received[0].text);
+    assert!(elsewhere.received().is_empty());
+}
+
+#[test]
+fn a_proxy_is_used_except_for_no_proxy_and_plain_http_to_loopback() {
+    let (proxy, plain) = (
+        Receiver::start(&[Reply::Status(502)]),
+        Receiver::start(&[Reply::Status(200)]),
+    );
+    let excepted = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = excepted.local_addr().unwrap().port();
+    let mut desk = Desk::configured(SECRET, |treekeeper| {
+        post(treekeeper, "proxied", "https://127.0.0.1:1")
+            + &post(treekeeper, "plain", &plain.url)
+            + &post(treekeeper, "excepted", &format!("https://localhost:{port}"))
+    });
+    for (name, value) in [
+        ("HTTPS_PROXY", &*proxy.url),
+        ("http_proxy", &proxy.url),
+        ("NO_PROXY", "a.example,localhost"),
+    ] {
+        desk.treekeeper = desk.treekeeper.with_environment(name, value);
+    }
+    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    assert_eq!(plain.wait_for(1)[0].line, "POST /canary HTTP/1.1");
+    excepted.set_nonblocking(true).unwrap();
+    wait("a direct connection", || excepted.accept().is_ok());
+    for request in proxy.wait_for(1) {
+        assert_eq!(request.line, "CONNECT 127.0.0.1:1 HTTP/1.1");
+    }
+}

@@ -1,0 +1,198 @@
+//! Webhooks as forges send them: signed each in its way, about this branch or another.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hmac::{Hmac, Mac};
+use sha2::Sha256;
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
+
+const GITHUB: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/github.json");
+const GITLAB: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/gitlab.json");
+const GITEA: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/gitea.json");
+const FORGEJO: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/forgejo.json");
+const BITBUCKET: &str =
+    include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/bitbucket-cloud.json");
+const BITBUCKET_SERVER: &str =
+    include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/bitbucket-server.json");
+
+pub fn mac(key: &[u8], text: &[u8]) -> Vec<u8> {
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("any key will do");
+    mac.update(text);
+    mac.finalize().into_bytes().to_vec()
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn signed(body: &str) -> String {
+    hex(&mac(SECRET.as_bytes(), body.as_bytes()))
+}
+
+/// Sends a webhook and returns the status and the words of the answer.
+fn deliver(address: &str, headers: &[String], body: &str) -> (u16, String) {
+    let head = format!(
+        "POST /hooks/git HTTP/1.1\r\nHost: localhost\r\n{}",
+        headers.join("\r\n")
+    );
+    request(address, &head, body)
+}
+
+/// Returns how many webhooks a forge has sent that had this verdict.
+fn counted(address: &str, forge: &str, verdict: &str) -> String {
+    let metrics = get(address, "/metrics").1;
+    let sample = format!("treekeeper_webhook_total{{forge=\"{forge}\",verdict=\"{verdict}\"}} ");
+    let count = metrics.lines().find_map(|line| line.strip_prefix(&sample));
+    count.unwrap_or("0").to_owned()
+}
+
+#[test]
+fn every_forge_is_believed_and_counted() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
+    let header = |name: &str, value: &str| format!("{name}: {value}");
+    let event = |header: &str, event: &str, id: &str, name: &str| {
+        vec![format!("{header}: {event}"), format!("{id}: {name}-1")]
+    };
+    let of = |forge: &str, mut headers: Vec<String>, signature: String, body: &str| {
+        headers.push(signature);
+        let looking = (202, "looking\n".to_owned());
+        assert_eq!(deliver(&address, &headers, body), looking, "{forge}");
+        let repeated = (202, "duplicate delivery\n".to_owned());
+        assert_eq!(deliver(&address, &headers, body), repeated, "{forge}");
+        assert_eq!(counted(&address, forge, "repeated"), "1");
+        assert_eq!(deliver(&address, &headers, &format!("{body} ")).0, 401, "{forge}");
+        assert_eq!(counted(&address, forge, "refused"), "1");
+    };
+    let github = event("X-GitHub-Event", "push", "X-GitHub-Delivery", "github");
+    let value = format!("sha256={}", signed(GITHUB));
+    of("github", github, header("X-Hub-Signature-256", &value), GITHUB);
+    let gitea = event("X-Gitea-Event", "push", "X-Gitea-Delivery", "gitea");
+    of("gitea", gitea, header("X-Gitea-Signature", &signed(GITEA)), GITEA);
+    let forgejo = event("X-Forgejo-Event", "push", "X-Forgejo-Delivery", "forgejo");
+    let value = signed(FORGEJO);
+    of("forgejo", forgejo, header("X-Forgejo-Signature", &value), FORGEJO);
+    let bitbucket = event("X-Event-Key", "repo:push", "X-Request-UUID", "cloud");
+    let value = format!("sha256={}", signed(BITBUCKET));
+    of(
+        "bitbucket",
+        bitbucket,
+        header("X-Hub-Signature", &value),
+        BITBUCKET,
+    );
+    let mut server = event("X-Event-Key", "repo:refs_changed", "X-Request-Id", "server");
+    let value = format!("sha256={}", signed(BITBUCKET_SERVER));
+    server.push(header("X-Hub-Signature", &value));
+    assert_eq!(deliver(&address, &server, BITBUCKET_SERVER).0, 202);
+    let mut gitlab = event("X-Gitlab-Event", "Push Hook", "Idempotency-Key", "gitlab");
+    gitlab.push(header("X-Gitlab-Token", SECRET));
+    assert_eq!(deliver(&address, &gitlab, GITLAB).0, 202);
+    assert_eq!(counted(&address, "gitlab", "accepted"), "1");
+}
+
+#[test]
+fn gitlabs_signature_is_for_its_time() {
+    let key = [7; 32];
+    let desk = Desk::with_secret(&format!("whsec_{}\n", STANDARD.encode(key)));
+    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let now = std::time::UNIX_EPOCH
+        .elapsed()
+        .expect("a time after 1970")
+        .as_secs();
+    let sent = |time: u64| {
+        let signature = mac(&key, format!("a.{time}.{GITLAB}").as_bytes());
+        let headers = [
+            "webhook-id: a".to_owned(),
+            format!("webhook-timestamp: {time}"),
+            format!("webhook-signature: v1,{}", STANDARD.encode(signature)),
+        ];
+        deliver(&address, &headers, GITLAB).0
+    };
+    assert_eq!(sent(now - 3600), 401);
+    assert_eq!(sent(now), 202);
+}
+
+#[test]
+fn a_push_to_another_branch_makes_no_look() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
+    let looks = |count: usize| {
+        let metrics = get(&address, "/metrics").1;
+        metrics.contains(&format!(
+            "\ntreekeeper_reconcile_total{{outcome=\"succeeded\"}} {count}\n"
+        ))
+    };
+    wait("the first look", || {
+        state(&address)["state"] == "in-sync" && looks(1)
+    });
+    let token = [format!("X-Gitlab-Token: {SECRET}")];
+    let other = GITLAB.replace("refs/heads/main", "refs/heads/next");
+    let answer = (202, "ignored: another branch\n".to_owned());
+    assert_eq!(deliver(&address, &token, &other), answer);
+    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    assert_eq!(deliver(&address, &token, GITLAB).0, 202);
+    desk.wait_for(&commit);
+    wait("the second look", || looks(2));
+}
+
+#[test]
+fn a_branch_and_its_full_ref_are_the_same() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--branch", "refs/heads/main"]);
+    let token = [format!("X-Gitlab-Token: {SECRET}")];
+    assert_eq!(deliver(&address, &token, GITLAB), (202, "looking\n".to_owned()));
+}
+
+#[test]
+fn a_push_of_25_megabytes_is_verified_to_its_end() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let body = format!(
+        r#"{{"ref":"refs/heads/main","commits":"{}"}}"#,
+        "x".repeat(25_000_000)
+    );
+    let signature = [format!("X-Hub-Signature-256: sha256={}", signed(&body))];
+    assert_eq!(
+        deliver(&address, &signature, &body),
+        (202, "looking\n".to_owned())
+    );
+    assert_eq!(deliver(&address, &signature, &(body + " ")).0, 401);
+}
+
+#[test]
+fn the_first_refusal_of_each_cause_is_logged() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    for header in [
+        "X-Gitlab-Token: wrong",
+        "X-Gitlab-Token: wrong",
+        "X-GitHub-Event: push",
+    ] {
+        assert_eq!(deliver(&address, &[header.to_owned()], "{}").0, 401);
+    }
+    let said = daemon.messages_until_ended("-TERM");
+    let causes: Vec<&str> = said
+        .lines()
+        .filter_map(|line| Some(line.split_once("ejected a webhook: ")?.1))
+        .collect();
+    assert_eq!(
+        causes,
+        [
+            "its signature does not match the secret of [webhook]",
+            "it has no signature; configure the secret from [webhook] in the forge"
+        ]
+    );
+}
+
+#[test]
+fn a_new_secret_counts_without_a_reload() {
+    let desk = Desk::new();
+    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    desk.treekeeper
+        .file("hook-secret", "another secret of some length");
+    daemon.line_with("Reloaded the changed");
+    let sent = |secret: &str| deliver(&address, &[format!("X-Gitlab-Token: {secret}")], "{}").0;
+    assert_eq!((sent(SECRET), sent("another secret of some length")), (401, 202));
+}

@@ -1,0 +1,14 @@
+//! From git to the desired tree: fetches, tree files, mounts and layers.
+
+pub(super) mod ahead;
+pub(super) mod bad_files;
+pub(super) mod ciphertext;
+pub(super) mod fetches;
+pub(super) mod file_values;
+pub(super) mod history;
+pub(super) mod layers;
+pub(super) mod leaves;
+pub(super) mod mounts;
+pub(super) mod text_files;
+pub(super) mod transport;
+pub(super) mod validation_rules;

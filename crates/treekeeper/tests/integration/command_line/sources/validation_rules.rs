@@ -1,0 +1,276 @@
+//! `[[validate]]`: data that break a rule never go live, and the diagnostic names the file and the line.
+
+use insta::assert_snapshot;
+
+use crate::support::commands::desk::Desk;
+use crate::support::commands::scene::Scene;
+
+const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
+const XML: &str = "[[validate]]\npaths = ['/configs/**']\nformat = 'xml'\n";
+const PORTS: &str = "[[validate]]\npaths = ['/app/*']\nformat = 'json'\nschema = '../schemas/app.json'\n";
+
+/// Runs `validate` in the work tree.
+fn validate(scene: &Scene, arguments: &[&str], status: i32) -> String {
+    let arguments = [&["validate"], arguments].concat();
+    let output = scene.treekeeper.run_in(&scene.repository.path(), &arguments);
+    scene.both(&output.expect(status))
+}
+
+#[test]
+fn a_broken_file_ends_validate_plan_and_sync() {
+    let settings = format!("{MOUNT}{XML}");
+    let files = |text| {
+        [
+            ("treekeeper.toml", settings.as_str()),
+            ("solr/shop/solrconfig.xml", text),
+        ]
+    };
+    let scene = Scene::synced(&files("<config/>"));
+    scene.commit(
+        "broken",
+        &files("<config>\n  <password>hunter2</passwd>\n</config>\n"),
+    );
+    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    INFO VCS Version: <broken>
+    INFO ZK Version: <first>
+    error[TK1380]: /configs/shop/solrconfig.xml is not well-formed XML: expected '•••' tag, not '•••'
+     --> solr/shop/solrconfig.xml:2:13
+      |
+    2 |   <password>•••
+      |             ^^^
+     ::: treekeeper.toml:6:9
+      |
+    6 | paths = ['/configs/**']
+      |         --------------- required by this rule
+
+    error: found 1 error in the files; nothing was written
+    ");
+    for command in [&["plan"][..], &["sync", "--dry-run"], &["sync", "--force"]] {
+        assert!(scene.refusal(command, 1).contains("error[TK1380]"), "{command:?}");
+    }
+    assert!(validate(&scene, &["."], 1).contains(" --> ./solr/shop/solrconfig.xml:2:"));
+    for (schema, command) in [("validate", &["validate", "."][..]), ("plan", &["plan"])] {
+        let arguments = [command, &["--json"]].concat();
+        let output = scene
+            .treekeeper
+            .run_in(&scene.repository.path(), &arguments)
+            .expect(1);
+        crate::command_line::program::json::check(schema, &output.stdout, schema);
+        assert!(output.stdout.contains("TK1380") && !output.stdout.contains("hunter2"));
+    }
+    assert!(validate(&scene, &["--format", "sarif", "."], 1).contains("solr/shop/solrconfig.xml"));
+}
+
+#[test]
+fn rules_judge_the_result_of_the_layers() {
+    let scene = Scene::new();
+    let base = format!(
+        "{MOUNT}{XML}{PORTS}[[mount]]\nat = '/app/keys'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
+         [[validate]]\npaths = ['/app/keys/*']\nformat = 'json'\n"
+    );
+    let commit = |name, prod, keys, file| {
+        let files = [
+            (
+                "schemas/app.json",
+                r#"{"$ref": "port.json", "required": ["port"]}"#,
+            ),
+            (
+                "schemas/port.json",
+                r#"{"properties": {"port": {"type": "integer"}}}"#,
+            ),
+            ("base/treekeeper.toml", &base),
+            (
+                "base/app.zk",
+                "/app\n  /web\n    port = 'unset'\n  /db\n    string_value = @'db.json'\n",
+            ),
+            ("base/db.json", file),
+            ("base/keys.yaml", keys),
+            ("base/solr/a.xml", "<replaced"),
+            ("prod/treekeeper.toml", MOUNT),
+            ("prod/solr/a.xml", "<a/>"),
+            ("prod/app.zk", prod),
+        ];
+        scene.commit(name, &files);
+    };
+    scene.configure("[git]\npath = ['base', 'prod']\n");
+    commit(
+        "good",
+        "/app/web\n  port = 80\n",
+        "list: '[1]'\n",
+        "{\"port\": 1}",
+    );
+    assert_snapshot!(validate(&scene, &["base", "prod"], 0), @"Valid: 2 files, 3 mounts, 7 znodes.");
+    scene.said(&["sync"]);
+    commit(
+        "bad",
+        "/app/web\n  port = '80'\n",
+        "a: 1\nlist: '[1'\n",
+        "{\n  \"port\": null\n}",
+    );
+    assert_snapshot!(scene.refusal(&["plan"], 1), @r#"
+    error[TK1381]: /app/db does not match its schema at /port: the value is not of type "integer"
+      --> base/db.json:2:3
+       |
+     2 |   "port": null
+       |   ^^^^^^
+      ::: base/treekeeper.toml:11:10
+       |
+    11 | schema = '../schemas/app.json'
+       |          --------------------- required by this rule
+
+    error[TK1380]: /app/keys/list is not valid JSON: unexpected end of input while parsing a list
+      --> base/keys.yaml:2:1
+       |
+     2 | list: '[1'
+       | ^^^^ on line 1 of this value
+      ::: base/treekeeper.toml:17:9
+       |
+    17 | paths = ['/app/keys/*']
+       |         --------------- required by this rule
+
+    error[TK1381]: /app/web does not match its schema at /port: the value is not of type "integer"
+      --> prod/app.zk:2:3
+       |
+     2 |   port = '80'
+       |   ^^^^
+      ::: base/treekeeper.toml:11:10
+       |
+    11 | schema = '../schemas/app.json'
+       |          --------------------- required by this rule
+
+    error: found 3 errors in the files; nothing was written
+    "#);
+}
+
+#[test]
+fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
+    let scene = Scene::new();
+    let commit = |name, schema| {
+        let tree = ("trees/app.zk", "/app\n  /web\n    port = 80\n");
+        scene.commit(
+            name,
+            &[
+                ("trees/treekeeper.toml", PORTS),
+                tree,
+                ("schemas/app.json", schema),
+            ],
+        );
+    };
+    scene.configure("[git]\npath = 'trees'\n");
+    commit("first", "{}");
+    scene.said(&["sync"]);
+    validate(&scene, &["trees"], 0);
+    commit("stricter", r#"{"required": ["host"]}"#);
+    assert!(
+        scene
+            .refusal(&["sync"], 1)
+            .contains("\"host\" is a required property")
+    );
+    assert!(validate(&scene, &["trees/app.zk", "trees/treekeeper.toml"], 1).contains("TK1381"));
+    let outside = scene.repository.place("outside.json");
+    std::fs::write(&outside, "{}").unwrap();
+    commit("outside", r#"{"$ref": "../../outside.json"}"#);
+    assert_snapshot!(scene.refusal(&["plan"], 1), @r#"
+    error[TK1382]: the target of $ref is outside the repository
+     --> schemas/app.json:1:3
+      |
+    1 | {"$ref": "../../outside.json"}
+      |   ^^^^
+      = help: a schema and every file that it refers to must be in the commit; nothing is fetched
+
+    error: found 1 error in the files; nothing was written
+    "#);
+    assert!(validate(&scene, &["trees"], 1).contains("TK1382"));
+    commit("linked", r#"{"$ref": "link/outside.json"}"#);
+    let link = scene.repository.path().join("schemas/link");
+    std::os::unix::fs::symlink(outside.parent().unwrap(), link).unwrap();
+    assert!(validate(&scene, &["trees"], 1).contains("is not a regular file"));
+}
+
+#[test]
+fn the_definition_of_a_secret_is_shown_without_its_value() {
+    let scene = Scene::new();
+    let settings = "[[mount]]\nat = '/secrets/m'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
+                    [[validate]]\npaths = ['/secrets/m/*', '/pin']\nformat = 'json'\n";
+    let keys = ("keys.yaml", "a: hunter2\nb:\n- hunter2\n");
+    scene.commit(
+        "first",
+        &[
+            ("treekeeper.toml", settings),
+            keys,
+            ("a.zk", "/pin\n  string_value = 'hunter2'\n"),
+        ],
+    );
+    scene.configure("[secrets]\nnames = ['pin']\n");
+    let said = scene.refusal(&["plan"], 1);
+    assert!(said.contains("3 errors") && !said.contains("hunter2"), "{said}");
+}
+
+#[test]
+fn without_a_rule_only_changed_znodes_get_a_warning() {
+    let settings = format!("{MOUNT}[[validate]]\npaths = ['solr/*.xml']\nformat = 'xml'\n");
+    let scene = Scene::new();
+    scene.commit("no glob", &[("treekeeper.toml", &settings)]);
+    assert_snapshot!(scene.refusal(&["plan"], 1), @"
+    error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
+    hint: correct the repository file, and check it with `treekeeper validate`
+    ");
+    let settings = settings.replace("'solr/*", "'/solr/*");
+    let files = |text| {
+        [
+            ("treekeeper.toml", settings.as_str()),
+            ("solr/a.xml", "<config><unclosed"),
+            ("solr/b.yml", text),
+            ("solr/dir.json/c.txt", "{"),
+        ]
+    };
+    scene.commit("first", &files("a: 1"));
+    assert_snapshot!(validate(&scene, &["."], 0), @"
+    Valid: 1 mount, 5 znodes; 2 warnings.
+    warning[TK0580]: /configs/a.xml is not well-formed XML: the text ends inside an element
+     --> ./solr/a.xml:1:18
+      |
+    1 | <config><unclosed
+      |                  ^
+      = help: add a [[validate]] rule to the repository file to make this an error, or to set another format
+
+    warning[TK0581]: this [[validate]] rule matches no znode
+     --> ./treekeeper.toml:6:9
+      |
+    6 | paths = ['/solr/*.xml']
+      |         ^^^^^^^^^^^^^^^
+      = help: `paths` are znode paths, not file paths; * matches within one name, and ** matches several levels
+    ");
+    assert!(
+        scene
+            .said(&["sync"])
+            .contains("/configs/a.xml is not well-formed XML")
+    );
+    assert_eq!(scene.session.text("/configs/a.xml"), "<config><unclosed");
+    scene.commit("second", &files("a: 1\na: 2"));
+    assert_snapshot!(scene.said(&["plan"]), @"
+    Plan for commit <second short>:
+    warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
+    warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
+    ");
+}
+
+#[test]
+fn a_daemon_applies_a_changed_schema() {
+    let desk = Desk::new();
+    let commit = |tree, schema| {
+        let settings = "[[validate]]\npaths = ['/app']\nformat = 'json'\nschema = 's.json'\n";
+        desk.repository.commit(&[
+            ("treekeeper.toml", settings),
+            ("app.zk", tree),
+            ("s.json", schema),
+        ])
+    };
+    let first = commit("/app\n  n = 1\n", "{}");
+    let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
+    desk.wait_for(&first);
+    commit("/app\n  n = 1\n", r#"{"required": ["m"]}"#);
+    daemon.line_with("\"m\" is a required property");
+    assert!(desk.version().contains(&first));
+    desk.wait_for(&commit("/app\n  m = 1\n", r#"{"required": ["m"]}"#));
+}

@@ -1,0 +1,314 @@
+//! `[clusters]` and `[[stage]]` without a daemon: selection, the gates of `sync`, approvals and folded plans.
+
+use insta::assert_snapshot;
+
+use crate::support::fleet::Fleet;
+
+const STAGES: &str = "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n";
+
+/// Replaces commits by letters.
+fn named(text: &str, commits: &[&str]) -> String {
+    commits
+        .iter()
+        .zip('A'..)
+        .fold(text.to_owned(), |text, (commit, name)| {
+            text.replace(&commit[..12], &name.to_string())
+        })
+}
+
+#[test]
+fn a_command_needs_one_of_several_clusters() {
+    let fleet = Fleet::new(&["east", "west"]);
+    fleet.configure("");
+    let commit = fleet.push(1);
+    for command in [
+        "sync",
+        "plan",
+        "status",
+        "stop",
+        "history",
+        "doctor",
+        "ls /",
+        "monitor --cluster",
+        "sync --cluster north",
+    ] {
+        assert!(
+            fleet.run(command).expect(64).stderr.contains("one of east, west"),
+            "{command}"
+        );
+    }
+    fleet.run("config check").expect(0);
+    fleet
+        .run(&format!("validate {}", fleet.repository.path().display()))
+        .expect(0);
+    fleet.run("--cluster west sync").expect(0);
+    assert_eq!(
+        (fleet.version("west"), fleet.version("east")),
+        (commit.into(), ().into())
+    );
+    fleet.run("monitor --cluster west").expect(0);
+    assert!(
+        fleet
+            .run("config show --cluster west")
+            .expect(0)
+            .stdout
+            .contains(&fleet.clusters["west"].0)
+    );
+}
+
+#[test]
+fn the_environment_is_only_a_default_for_a_cluster() {
+    let mut fleet = Fleet::new(&["east", "west"]);
+    fleet.treekeeper = fleet
+        .treekeeper
+        .with_environment("TREEKEEPER_ZOOKEEPER", &fleet.clusters["east"].0);
+    fleet.configure("");
+    let commit = fleet.push(1);
+    fleet.run("sync --cluster west").expect(0);
+    assert_eq!(fleet.version("west"), commit);
+}
+
+#[test]
+fn mistakes_in_the_configuration_are_named() {
+    let fleet = Fleet::new(&[]);
+    let one = "[clusters.a]\nstage = 'dev'\n[[stage]]\nname = 'dev'\n";
+    let mistakes = [
+        "[clusters.a]\n[clusters.b]\n".to_owned(),
+        "zookeeper = '127.0.0.1:1'\n[clusters.a]\n[clusters.b]\n".to_owned(),
+        "[clusters.a]\n[cluster.b]\n".to_owned(),
+        "[clusters.'a b']\n".to_owned(),
+        "[clusters.a]\ngit.brunch = 'main'\n".to_owned(),
+        "[clusters.a]\nserve.listen = '127.0.0.1:1'\n".to_owned(),
+        "[clusters.a]\nauth.digest = 'ada:canary'\n".to_owned(),
+        "[clusters.a]\nstage = 'dev'\n".to_owned(),
+        "[clusters.a]\n[[stage]]\nname = 'dev'\n".to_owned(),
+        "[clusters.a]\nhealth = { run = ['true'], url = 'http://127.0.0.1:1' }\n".to_owned(),
+        format!("{one}[[stage]]\nname = 'prod'\n"),
+        format!("{one}[[stage]]\nname = 'dev'\n"),
+        format!(
+            "zookeeper = '127.0.0.1:2'\n{one}[clusters.b]\nstage = 'dev'\nzookeeper = '127.0.0.1:1'\ngit.branch = 'other'\n"
+        ),
+        format!("{one}soak = 4\n"),
+        format!("{one}max_parallel = 0\n"),
+        format!("{one}windows = [{{ days = ['mo'], from = '09:00', to = '16:00' }}]\n"),
+        format!("{one}windows = [{{ from = '9', to = '16:00' }}]\n"),
+        format!("{one}windows = [{{ from = '9:00', to = 16:00:00, zone = 'Europe/Bonn' }}]\n"),
+        format!("{one}freezes = [{{ from = 2026-12-24, to = '2026-12-23', zone = 'Europe/Berlin' }}]\n"),
+    ];
+    let said = mistakes.map(|text| {
+        fleet.treekeeper.configure(&text);
+        fleet.run("config check").expect(1).stderr
+    });
+    let home = fleet.treekeeper.home().display().to_string();
+    assert_snapshot!(said.concat().replace(&home, "HOME"), @r#"
+    error[TK1110]: [clusters.a]: `zookeeper` is required
+    error[TK1110]: clusters a and b have the same `zookeeper`, so they would overwrite each other
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:2: cluster.b must be a quoted string, not a section
+    error[TK1110]: "a b" is not a cluster name: use at most 64 letters, digits, `-` and `_`
+    error[TK1110]: [clusters.a]: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`
+    error[TK1110]: [clusters.a]: serve.listen cannot be set for one cluster
+    error[TK1110]: [clusters.a]: invalid value for auth.digest; it is not shown because it may be a secret
+    error[TK1110]: [clusters.a]: there is no [[stage]] with the name "dev"
+    error[TK1110]: [clusters.a]: `stage` is required, because the configuration has stages
+    error[TK1110]: cluster a: [health]: set either `run` or `url`, not both
+    error[TK1110]: stage "prod" has no clusters
+    hint: add a section [clusters.NAME] with stage = "prod", or remove the stage
+    error[TK1110]: there are two stages with the name "dev"
+    error[TK1110]: clusters a and b are in stages, so they need the same `git.url`, `git.branch` and `git.mirror`
+    error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:5:8: stage.soak must be a quoted string, not 4
+    error[TK1110]: stage "dev": max_parallel must be at least 1
+    error[TK1110]: stage "dev": "mo" is not a day such as "mon"
+    error[TK1110]: stage "dev": "9" is not a time such as "09:00"
+    error[TK1110]: stage "dev": "Europe/Bonn" is not a time zone such as "Europe/Berlin"
+    error[TK1110]: stage "dev": the freeze from "2026-12-24" ends before it begins
+    "#);
+}
+
+#[test]
+fn a_missing_health_check_is_announced_before_it_fails_a_commit() {
+    let fleet = Fleet::new(&["a"]);
+    fleet.configure("[health]\nrun = ['/nowhere/check']\nfailures = 1\n");
+    fleet.push(1);
+    for (command, status) in [("config check", 0), ("serve --check", 0), ("sync --wait", 9)] {
+        let said = fleet.run(command).expect(status).stderr;
+        assert!(said.contains("the health check \"/nowhere/check\" "), "{said}");
+    }
+}
+
+#[test]
+fn sync_respects_the_gates_of_its_stage() {
+    let fleet = Fleet::new(&["dev-1", "prod-1", "prod-2"]);
+    fleet.configure(STAGES);
+    let first = fleet.push(1);
+    let saved = "plan --cluster prod-1 --out plan.json";
+    fleet.run(saved).expect(0);
+    let ways = [
+        "sync".to_owned(),
+        "sync --force".to_owned(),
+        format!("sync --revision {first}"),
+        "apply plan.json --force".to_owned(),
+        format!("rollback {first}"),
+    ];
+    let refuse_all = || {
+        ways.iter().for_each(|way| {
+            assert!(
+                fleet
+                    .run(&format!("{way} --cluster prod-1"))
+                    .expect(3)
+                    .stderr
+                    .contains("TK1026"),
+                "{way}"
+            );
+        })
+    };
+    refuse_all();
+    fleet.run(&format!("approve prod {first}")).expect(3);
+    fleet.run("sync --wait --cluster dev-1").expect(0);
+    refuse_all();
+    assert_snapshot!(named(&fleet.run("fleet").expect(0).stdout, &[&first]), @"
+    dev: Up to date at A.
+      dev-1   ok           A  synced       healthy
+
+    prod: Waiting for an approval of A.
+      prod-1  waiting      -             out-of-sync  unknown
+        A is next, but stage prod requires an approval
+      prod-2  waiting      -             out-of-sync  unknown
+        A is next, but stage prod requires an approval
+    ");
+
+    let second = fleet.push(2);
+    fleet.run("sync --wait --cluster dev-1").expect(0);
+    let approved = fleet
+        .run(&format!("approve prod {} --reason tested", &first[..7]))
+        .expect(0);
+    assert!(
+        approved.stdout.starts_with("prod-1, prod-2, commit"),
+        "{}",
+        approved.stdout
+    );
+    assert!(fleet.json("dev-1", "/treekeeper/promotion")["approvals"][0].is_null());
+    fleet
+        .run(&format!("sync --cluster prod-1 --revision {second}"))
+        .expect(3);
+    fleet.run("sync --cluster prod-1").expect(0);
+    assert_eq!(fleet.version("prod-1"), first);
+    assert!(
+        fleet
+            .run("audit --cluster prod-2")
+            .expect(0)
+            .stdout
+            .contains("(tested): Approved")
+    );
+}
+
+#[test]
+fn a_freeze_blocks_no_repair_rollback_stop_or_promotion() {
+    let fleet = Fleet::new(&["prod-1"]);
+    fleet.configure("[[stage]]\nname = 'prod'\n");
+    let first = fleet.push(1);
+    fleet.run("sync --wait").expect(0);
+    fleet.configure(
+        "[[stage]]\nname = 'prod'\nfreezes = [{ from = 2020-01-01, to = 2999-12-31, reason = 'sale' }]\n",
+    );
+    let second = fleet.push(2);
+    assert!(
+        fleet
+            .run("sync")
+            .expect(3)
+            .stderr
+            .contains("frozen until 3000-01-01T00:00:00Z (sale)")
+    );
+    fleet.clusters["prod-1"].1.set("/app", b"{}");
+    fleet.run("sync --repair").expect(0);
+    assert_eq!(fleet.json("prod-1", "/app")["workers"], 1);
+    fleet.run(&format!("promote prod {second}")).expect(64);
+    fleet
+        .run(&format!("promote prod {second} --reason urgent"))
+        .expect(0);
+    fleet.run("sync").expect(0);
+    fleet.run("rollback 1").expect(0);
+    fleet.run("unpin").expect(0);
+    assert!(
+        fleet
+            .run("sync")
+            .expect(3)
+            .stderr
+            .contains("it was rolled back in prod-1")
+    );
+    assert_eq!(fleet.version("prod-1"), first);
+    fleet.run("stop").expect(0);
+}
+
+#[test]
+fn plans_are_folded_only_if_their_secrets_are_equal_too() {
+    let fleet = Fleet::new(&["a", "b", "c"]);
+    fleet.configure("");
+    fleet
+        .repository
+        .commit(&[("app.zk", "/app\n  password = 'canary-1'\n")]);
+    ["a", "b", "c"]
+        .iter()
+        .for_each(|name| drop(fleet.run(&format!("sync --cluster {name}")).expect(0)));
+    fleet.clusters["b"].1.set("/app", br#"{"password":"canary-3"}"#);
+    fleet
+        .repository
+        .commit(&[("app.zk", "/app\n  password = 'canary-2'\n")]);
+    for command in ["fleet", "fleet --json"] {
+        assert!(!fleet.run(command).expect(0).stdout.contains("canary"));
+    }
+    let texts = ["", " --json", " --format markdown"].map(|format| {
+        fleet
+            .run(&format!("plan --fleet --exit-code{format}"))
+            .expect(2)
+            .stdout
+    });
+    assert!(texts.iter().all(|text| !text.contains("canary")), "{texts:?}");
+    let newest = &fleet
+        .repository
+        .commit(&[("app.zk", "/app\n  password = 'canary-4'\n")]);
+    let staged = Fleet {
+        repository: fleet.repository,
+        ..Fleet::new(&["prod-1"])
+    };
+    staged.configure("[[stage]]\nname = 'prod'\napprove = true\n");
+    for command in ["approve", "promote"] {
+        let line = format!("{command} prod {newest} --reason why");
+        let shown = staged.run(&line).expect(0).stdout;
+        assert!(shown.contains("password") && !shown.contains("canary"), "{shown}");
+        crate::command_line::program::json::check(
+            "serve-order",
+            &staged.run(&(line + " --json")).expect(0).stdout,
+            command,
+        );
+    }
+    for (schema, command) in [
+        (
+            "serve-order",
+            format!("reject {newest} --reason password=canary-5"),
+        ),
+        ("fleet-commit", format!("fleet --commit {newest}")),
+        (
+            "serve-order",
+            format!("retry {newest} --reason password=canary-6"),
+        ),
+        ("fleet-action", "stop --all --reason password=canary-7".to_owned()),
+    ] {
+        let shown = staged.run(&format!("{command} --json")).expect(0);
+        assert!(
+            !shown.stdout.contains("canary") && !shown.stderr.contains("canary"),
+            "{command}"
+        );
+        crate::command_line::program::json::check(schema, &shown.stdout, &command);
+    }
+    crate::command_line::program::json::check("fleet-plan", &texts[1], "plan --fleet");
+    assert!(
+        texts[0].starts_with("a, c, commit") && texts[0].contains("\nb, commit"),
+        "{}",
+        texts[0]
+    );
+    assert!(
+        texts[2].starts_with("### `a`, `c`\n") && texts[2].contains("\n### `b`\n"),
+        "{}",
+        texts[2]
+    );
+}

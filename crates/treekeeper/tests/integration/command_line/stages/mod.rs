@@ -1,0 +1,9 @@
+//! Several clusters, and promotion between them.
+
+pub(super) mod failing_closed;
+pub(super) mod fleet;
+pub(super) mod fleet_actions;
+pub(super) mod fleet_commits;
+pub(super) mod fleet_serve;
+pub(super) mod missed_stops;
+pub(super) mod staged;

@@ -1,0 +1,61 @@
+//! `[[before_sync]]`: commands of the configuration that may refuse a plan.
+
+use insta::assert_snapshot;
+use treekeeper_testkit::repository::text_of;
+
+use crate::command_line::program::json::check;
+use crate::support::commands::scene::Scene;
+
+fn scene(script: &str, keys: &str) -> Scene {
+    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n/b\n")]);
+    scene.configure(&format!(
+        "[[before_sync]]\nrun = [\"sh\", \"-c\", {script:?}]\n{keys}"
+    ));
+    scene.commit("second", &[("a.zk", "/a\n  n = 2\n  password = 'hunter2'\n/b\n")]);
+    scene
+}
+
+#[test]
+fn a_command_gets_the_plan_before_the_first_write() {
+    let scene = scene("cat > plan.json", "");
+    let plan = scene.treekeeper.home().join("plan.json");
+    scene.said(&["sync", "--dry-run"]);
+    assert!(!plan.exists());
+    scene.said(&["sync"]);
+    let plan = text_of(&plan);
+    check("plan", &plan, "the input");
+    assert!(plan.contains("\"/a\"") && !plan.contains("hunter2"), "{plan}");
+}
+
+#[test]
+fn a_command_that_does_not_succeed_refuses_the_sync() {
+    let refusal = |script, keys| scene(script, keys).refusal(&["sync", "--quiet"], 3);
+    assert_snapshot!(refusal("echo n is too large; echo token=abc >&2; exit 9", ""), @"
+    refused[TK1021]: the [[before_sync]] command sh failed with exit status: 9
+      n is too large
+      token=•••
+    hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration
+    ");
+    assert_snapshot!(refusal("sleep 60", "timeout = \"1s\"\n"), @"
+    refused[TK1021]: the [[before_sync]] command sh timed out after 1 s
+    hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration
+    ");
+    scene("exit 1", "paths = [\"/b/**\"]\n").said(&["sync"]);
+}
+
+#[test]
+fn a_repository_cannot_name_a_command() {
+    let scene = Scene::new();
+    scene.commit(
+        "first",
+        &[
+            ("a.zk", "/a\n"),
+            ("treekeeper.toml", "[[before_sync]]\nrun = [\"true\"]\n"),
+        ],
+    );
+    assert!(
+        scene
+            .refusal(&["sync"], 1)
+            .contains("unknown field `before_sync`")
+    );
+}

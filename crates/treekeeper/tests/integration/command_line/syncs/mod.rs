@@ -1,0 +1,12 @@
+//! Syncs: their gates, their writes and their limits.
+
+pub(super) mod before_sync;
+pub(super) mod losses;
+pub(super) mod minimal;
+pub(super) mod ownership;
+pub(super) mod protect;
+pub(super) mod reader;
+pub(super) mod refusals;
+pub(super) mod round_trips;
+pub(super) mod signals;
+pub(super) mod unchanged;

@@ -1,0 +1,7 @@
+//! The steps after a write: reloads, commands and health checks.
+
+pub(super) mod after_sync;
+pub(super) mod configsets;
+pub(super) mod health;
+pub(super) mod solr;
+pub(super) mod solr_owed;

@@ -84,7 +84,7 @@ pub fn cause(receipt: &Receipt) -> Option<Cause> {
     match failure.code? {
         Code::DEADLINE => Some(Cause::Deadline),
         Code::PLAN_STALE if advises(Retry::AfterStoppingOtherWriter) => Some(Cause::Conflicts),
-        Code::SESSION_LOST if advises(Retry::AtOnce) => Some(Cause::BeforeWriting),
+        Code::SESSION_LOST if advises(Retry::AtOnce) && !receipt.is_superseded => Some(Cause::BeforeWriting),
         Code::INTERRUPTED | Code::DENIED | Code::LOCK_LOST if receipt.applied_part.is_none() => {
             Some(Cause::BeforeWriting)
         }

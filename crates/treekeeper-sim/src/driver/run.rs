@@ -18,8 +18,8 @@ use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::{LiveNode, Tree, ZnodePath};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Commitment, Depth, Failure, LockAnswer, Operation, Outcome, Receipt, Request,
-    Timestamp,
+    Answer, CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt,
+    Request, Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
 use treekeeper_core::solr::failed_before;
@@ -68,6 +68,8 @@ struct Driver<'a> {
     saboteur: Saboteur,
     commitments: usize,
     is_ambiguous: bool,
+    /// Whether the operation has warned that it overwrites data without a backup.
+    has_warned: bool,
 }
 
 /// Runs `operation` to its end on its own session.
@@ -98,10 +100,10 @@ pub async fn run_on(
         Some(session) => Ok(session.lend(&drive.access)),
         None => Session::open(&drive.access).await,
     };
-    let (receipt, is_ambiguous) = match opened {
+    let (receipt, is_ambiguous, has_warned) = match opened {
         Err(error) => {
             is_reached = false;
-            (ending::unreachable(Failure::from(error)), false)
+            (ending::unreachable(Failure::from(error)), false, false)
         }
         Ok(session) => {
             let saboteur = Saboteur::new(drive.access.tampering.bug());
@@ -115,6 +117,7 @@ pub async fn run_on(
                 saboteur,
                 commitments: 0,
                 is_ambiguous: false,
+                has_warned: false,
             };
             let receipt = Box::pin(driver.converse(operation, &mut text)).await;
             let is_released = matches!(receipt.outcome, Outcome::Applied) || driver.candidates.is_empty();
@@ -124,7 +127,7 @@ pub async fn run_on(
             let is_noticed = driver.session.access.tampering.bug() != Some(Bug::OldLockKept);
             driver.session.must_close |= !is_released || (is_own && is_noticed);
             session_left = Some(driver.session);
-            (receipt, driver.is_ambiguous)
+            (receipt, driver.is_ambiguous, driver.has_warned)
         }
     };
     let ending = ending::describe(&receipt, &mut text);
@@ -138,7 +141,7 @@ pub async fn run_on(
         request_timeout,
         cause: ending::cause(&receipt),
         applied_part: receipt.applied_part,
-        is_unsaved: receipt.backup.as_ref().is_some_and(|backup| backup.not_saved > 0),
+        is_unsaved: has_warned || receipt.backup.as_ref().is_some_and(|backup| backup.not_saved > 0),
         text: text.clone(),
     };
     world.trace(|| format!("operation {} ends {ending:?}: {}", number.0, text.trim_end()));
@@ -164,6 +167,7 @@ impl Driver<'_> {
         for _ in 0..REQUESTS_MAX {
             let request = operation.next(answer, now(&world));
             for event in operation.take_events() {
+                self.has_warned |= matches!(event, Event::Unsaved(_));
                 let _ = writeln!(text, "{} {event}", event.level());
             }
             let request = match request {

@@ -9,7 +9,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 66] = [
+const FLOORS: [(&str, u64); 73] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -76,6 +76,13 @@ const FLOORS: [(&str, u64); 66] = [
     ("promotion: reloads", 100),
     ("promotion: configurations reloaded", 10),
     ("promotion: ACLs checked", 50),
+    ("promotion: pauses damaged", 5),
+    ("daemon: queued rollbacks", 2),
+    ("daemon: queued restores", 2),
+    ("solr: loaded", 100),
+    ("solr: nodes lost", 30),
+    ("solr: refused", 2),
+    ("solr: timed out", 5),
 ];
 
 #[test]

@@ -384,7 +384,7 @@ impl Operation {
     /// Adds the znodes that were, or would be, overwritten without a backup to the receipt.
     pub(super) fn report_unsaved(&mut self) {
         let may_have_written = self.attempt.progress.is_some()
-            || self.attempt.is_superseded
+            || self.receipt.is_superseded
             || matches!(self.receipt.outcome, super::Outcome::Unknown(_));
         let counts = self.receipt.outcome.is_success() || may_have_written;
         let evicted = self.keeping.evicted.iter().copied().collect();

@@ -110,7 +110,7 @@ impl Operation {
     /// Ends a sync that others have superseded.
     fn superseded(&mut self, why: &str) -> Request {
         self.attempt.progress = None;
-        self.attempt.is_superseded = true;
+        self.receipt.is_superseded = true;
         self.fail(
             Failure::new(format!(
                 "{why} while the plan was being applied, and another sync has written since"

@@ -284,8 +284,6 @@ struct Attempt {
     replans: usize,
     /// The number of applied batches and the total, between the first and the last transaction.
     progress: Option<(usize, usize)>,
-    /// Whether another sync has written since our batches, so that their progress is not known.
-    is_superseded: bool,
     /// The counts of the changes that earlier commitments applied.
     landed: Counts,
     /// The znodes whose ACLs those commitments were to change.

@@ -196,6 +196,8 @@ pub struct Receipt {
     pub transactions: usize,
     /// How many of how many batches an operation has applied before it ended early.
     pub applied_part: Option<(usize, usize)>,
+    /// Whether another sync has written since our batches, so that their progress is not known.
+    pub is_superseded: bool,
     /// The last transaction's id.
     pub zxid: Option<Zxid>,
     /// Whether `/hosts` was set to something other than the last sync left there.

@@ -27,7 +27,7 @@ use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
 use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::progress::Amount;
-use crate::solr::{Solr, read_collections};
+use crate::solr::{Solr, read_for_plan};
 use crate::zk::{self, ExpectedChildren, ZkError};
 
 /// Runs a job to completion on the session of `link`.
@@ -226,8 +226,8 @@ impl Driver<'_> {
             }
             Request::AcquireLock(wait, style) => self.acquire(wait, style).await?,
             Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
-            Request::ReadCollections(roots) => {
-                Answer::Observed(read_collections(session, &roots).await?.into())
+            Request::ReadCollections(reads) => {
+                Answer::Collections(read_for_plan(session, reads).await?.into())
             }
             Request::ListFailedCores => Answer::FailedCores(self.failed_cores().await?),
             Request::Survey(scope) => Answer::Surveyed(Box::new(zk::survey(session, scope).await?)),

@@ -1,10 +1,14 @@
-//! Reads the znodes in which Solr keeps its collections and live nodes.
+//! Reads the znodes in which Solr keeps its collections, live nodes and configsets.
+
+use std::collections::BTreeSet;
 
 use treekeeper_core::exchange::ReadMethod;
 use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::Scope;
+use treekeeper_core::solr::layout::CONFIG_FILE;
+use treekeeper_core::solr::{Reads, Znodes};
 
-use crate::zk::{ExpectedChildren, Session, ZkError, child_names, observe_more};
+use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 
 /// Reads the live nodes and the collections below these znodes, with each collection's `state.json`.
 ///
@@ -40,4 +44,44 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
         &ExpectedChildren::default(),
     )
     .await
+}
+
+/// Reads the znodes that the check of a plan needs.
+///
+/// # Errors
+/// A lost session, the request deadline.
+pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, ZkError> {
+    let Reads {
+        roots,
+        mut configsets,
+        parents,
+    } = reads;
+    let expected = ExpectedChildren::default();
+
+    // Other applications also have a znode called `configs`, whose subtrees need no second read.
+    let scope = Scope::new(
+        Vec::new(),
+        configsets.iter().map(|path| path.join(CONFIG_FILE)).collect(),
+    );
+    let found = observe_more(
+        session,
+        Tree::new(LiveNode::unread()),
+        &scope,
+        ReadMethod::Batched,
+        &expected,
+    )
+    .await?;
+    configsets.retain(|path| found.find(&path.join(CONFIG_FILE)).is_some());
+
+    let collections = read_collections(session, &Vec::from_iter(roots)).await?;
+    let scope = Scope::new(configsets, Vec::new());
+    let tree = observe_more(session, collections, &scope, ReadMethod::Batched, &expected).await?;
+
+    let mut with_deletions = BTreeSet::new();
+    for parent in parents {
+        if has_lost_children(session, &parent).await? {
+            with_deletions.insert(parent);
+        }
+    }
+    Ok(Znodes { tree, with_deletions })
 }

@@ -58,7 +58,9 @@ pub use probe::{
     PersistentWatches, Quota, ServerAnswer, ServerFacts, accepts_request_size, check_ephemerals,
     newest_write_ms, persistent_watches, quotas, round_trip, servers, supports_multi_read,
 };
-pub use read::{ExpectedChildren, child_names, observe, observe_more, observe_permitted, top_level};
+pub use read::{
+    ExpectedChildren, child_names, has_lost_children, observe, observe_more, observe_permitted, top_level,
+};
 pub use servers::split;
 pub use session::{Session, SessionKey};
 pub use treekeeper_core::exchange::ReadMethod;

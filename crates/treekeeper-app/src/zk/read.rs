@@ -194,3 +194,21 @@ async fn read_together(client: &Client, batch: &Batch) -> Result<Option<Vec<Read
         Err(error) => Err(error),
     }
 }
+
+/// Returns whether a child of a znode was ever deleted, or may have been.
+///
+/// # Errors
+/// A lost session, the request deadline.
+pub async fn has_lost_children(session: &Session, path: &ZnodePath) -> Result<bool, ZkError> {
+    let path = path.as_str();
+    match session
+        .repeat("reading", path, || session.client.get_data(path))
+        .await
+    {
+        // The child version counts creations and deletions.
+        Ok((_, stat)) => Ok(stat.cversion > stat.num_children),
+        Err(ZkError::NoNode(_)) => Ok(false),
+        Err(ZkError::Denied { .. }) => Ok(true),
+        Err(error) => Err(error),
+    }
+}

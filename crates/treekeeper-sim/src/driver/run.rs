@@ -22,7 +22,7 @@ use treekeeper_core::operation::{
     Request, Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
-use treekeeper_core::solr::failed_before;
+use treekeeper_core::solr::{Znodes, failed_before};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
@@ -222,7 +222,10 @@ impl Driver<'_> {
             }
             Request::Survey(_) => Answer::Surveyed(Box::new(survey())),
             Request::ReadAcls(paths) => Answer::Acls(session.read_acls(&paths).await?),
-            Request::ReadCollections(_) => Answer::Observed(Box::new(self.drive.solr.znodes())),
+            Request::ReadCollections(_) => Answer::Collections(Box::new(Znodes {
+                tree: self.drive.solr.znodes(),
+                with_deletions: Default::default(),
+            })),
             Request::ListFailedCores => Answer::FailedCores(failed_before(&*self.drive.solr).await),
             Request::Approve(_) => Answer::Done,
             Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),

@@ -16,6 +16,8 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use strum::Display;
 
+pub use xml::{XmlContents, XmlElement, xml_contents};
+
 /// The byte order mark in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 

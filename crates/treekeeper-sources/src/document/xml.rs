@@ -1,6 +1,7 @@
-//! Checks whether XML is well-formed. No external entity is ever read.
+//! Checks whether XML is well-formed, and lists its elements. No external entity is ever read.
 
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use roxmltree::{Document, Error, ParsingOptions};
@@ -20,6 +21,59 @@ const ENTITIES_MAX: usize = 5_000;
 const ENTITY_DEPTH_MAX: usize = 10;
 /// The element that a fragment is put into, as ClickHouse does for `from_zk`.
 const WRAPPER: &str = "treekeeper-fragment";
+
+/// The elements of a document, and the files that it refers to as entities.
+#[derive(Debug, Default)]
+pub struct XmlContents {
+    /// In document order, starting with the root.
+    pub elements: Vec<XmlElement>,
+    pub external_entities: Vec<String>,
+}
+
+/// An element without its children. All names are local names.
+#[derive(Debug)]
+pub struct XmlElement {
+    pub namespace: Option<String>,
+    pub name: String,
+    pub attributes: BTreeMap<String, String>,
+    pub text: String,
+}
+
+/// Returns the contents of a document or a fragment; `None` if it is neither.
+pub fn xml_contents(text: &str) -> Option<XmlContents> {
+    check_entities(text).ok()?;
+    contents(text).or_else(|| contents(&format!("<{WRAPPER}>{text}</{WRAPPER}>")))
+}
+
+fn contents(text: &str) -> Option<XmlContents> {
+    let external_entities = RefCell::new(Vec::new());
+    let options = ParsingOptions {
+        allow_dtd: true,
+        nodes_limit: NODES_MAX,
+        entity_resolver: Some(&|_, uri| {
+            external_entities.borrow_mut().push(uri.to_owned());
+            Ok(Some(""))
+        }),
+    };
+    let document = Document::parse_with_options(text, options).ok()?;
+
+    let elements = document
+        .descendants()
+        .filter(|node| node.is_element())
+        .map(|node| XmlElement {
+            namespace: node.tag_name().namespace().map(str::to_owned),
+            name: node.tag_name().name().to_owned(),
+            attributes: node
+                .attributes()
+                .map(|it| (it.name().to_owned(), it.value().to_owned()))
+                .collect(),
+            text: node.text().unwrap_or_default().trim().to_owned(),
+        });
+    Some(XmlContents {
+        elements: elements.collect(),
+        external_entities: external_entities.take(),
+    })
+}
 
 /// Checks a document with one root element.
 pub(super) fn check(text: &str) -> Result<(), SyntaxError> {

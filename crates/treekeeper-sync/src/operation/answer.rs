@@ -53,9 +53,11 @@ pub enum Answer {
     Invalid(Vec<Diagnostic>),
     /// Answers `AcquireLock`.
     Lock(LockAnswer),
-    /// Answers `Observe` and `ReadCollections`. Ancestors of the requested znodes are included without their data or
+    /// Answers `Observe`. Ancestors of the requested znodes are included without their data or
     /// other children.
     Observed(Box<LiveTree>),
+    /// Answers `ReadCollections`.
+    Collections(Box<crate::solr::Znodes>),
     /// Answers `ListFailedCores` with the failed cores of the Solr nodes that responded.
     FailedCores(BTreeSet<String>),
     /// Answers `Survey`.

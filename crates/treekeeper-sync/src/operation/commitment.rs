@@ -11,6 +11,7 @@ use crate::model::acl::Acl;
 use crate::model::{DataVersion, ZnodePath};
 use crate::plan::acls::SetAcl;
 use crate::plan::{Change, Plan};
+use crate::solr::Rewrite;
 
 /// A write or a check of one znode, with its full path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ pub struct Transaction {
     pub head: Vec<Op>,
     /// Indexes into the plan's changes.
     pub changes: Range<usize>,
-    /// The history's entries, and deletion of the lock's candidates.
+    /// Rewrites, the history's entries, and deletion of the lock's candidates.
     pub tail: Vec<Op>,
 }
 
@@ -109,6 +110,26 @@ impl Commitment {
             acls: BTreeMap::new(),
             calls: BTreeMap::new(),
         }
+    }
+
+    /// Adds each rewrite to the transactions that have one of its causes, so that no crash separates the two.
+    pub(super) fn with_rewrites(mut self, rewrites: &[Rewrite]) -> Commitment {
+        for rewrite in rewrites {
+            let mut version = rewrite.version;
+            for transaction in &mut self.transactions {
+                let changes = &self.plan.changes[transaction.changes.clone()];
+                if changes
+                    .iter()
+                    .any(|change| rewrite.causes.contains(change.path()))
+                {
+                    transaction
+                        .tail
+                        .insert(0, Op::Set(rewrite.path.clone(), rewrite.data.to_vec(), version));
+                    version = DataVersion(version.0.wrapping_add(1));
+                }
+            }
+        }
+        self
     }
 
     /// Adds the ACLs of restored znodes or of a backup's znodes.

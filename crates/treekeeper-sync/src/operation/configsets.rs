@@ -6,7 +6,7 @@ use std::mem::take;
 use super::{Mode, Operation, OperationStep, Request};
 use crate::model::LiveTree;
 use crate::plan::Plan;
-use crate::solr::{ChangedConfigsets, PlanEffect};
+use crate::solr::{ChangedConfigsets, PlanEffect, Znodes};
 
 /// A plan that waits for Solr's collections, and the result of checking them.
 #[derive(Debug, Default)]
@@ -26,25 +26,34 @@ impl Operation {
         }
 
         let changed = ChangedConfigsets::of(&plan, &live);
-        let roots = changed.roots();
-        if roots.is_empty() || self.redaction.is_some() {
-            for warning in changed.unchecked_warnings() {
+        let Some(reads) = changed.reads(&live).filter(|_| self.redaction.is_none()) else {
+            for warning in changed.unchecked_warnings(&live) {
                 self.receipt.warn_once(warning);
             }
             return self.check_acls(plan, live);
-        }
+        };
 
         self.configsets.changed = changed;
         self.configsets.waiting = Some((plan, live));
-        self.ask(OperationStep::ReadingCollections, Request::ReadCollections(roots))
+        self.ask(OperationStep::ReadingCollections, Request::ReadCollections(reads))
     }
 
     /// Checks the plan against the collections, and asks Solr for its failed cores if a reload will follow.
-    pub(super) fn collections_read(&mut self, read: &LiveTree) -> Request {
+    pub(super) fn collections_read(&mut self, read: &Znodes) -> Request {
         let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
-        let ConfigsetState { changed, effect, .. } = &mut self.configsets;
-        *effect = take(changed).effect(read, &self.options.removable_configsets, automatic);
+        let ConfigsetState {
+            changed,
+            effect,
+            waiting: Some((_, live)),
+        } = &mut self.configsets
+        else {
+            unreachable!("collections are read for a plan")
+        };
+        *effect = take(changed).effect(live, read, &self.options.removable_configsets, automatic);
         self.receipt.reloads.clone_from(&effect.needed);
+        for warning in effect.warnings.drain(..) {
+            self.receipt.warn_once(warning);
+        }
 
         if self.options.mode == Mode::Apply && !effect.owed.is_empty() && effect.broken.is_empty() {
             return self.ask(OperationStep::AskingSolr, Request::ListFailedCores);

@@ -120,8 +120,8 @@ pub enum Request {
     AcquireLock(Duration, Option<crate::model::cluster::LockStyle>),
     /// Read these subtrees completely; znodes that do not exist are left out of the tree.
     Observe(Scope),
-    /// Read Solr's live nodes and collections below these znodes, with each `state.json`, bypassing any cache.
-    ReadCollections(Vec<ZnodePath>),
+    /// Read Solr's live nodes, collections and changed configsets, bypassing any cache.
+    ReadCollections(crate::solr::Reads),
     /// Ask Solr which cores it cannot load.
     ListFailedCores,
     /// Read this session's identities and these znodes, bypassing any cache; `/` stands for all znodes that are not
@@ -383,7 +383,7 @@ impl Operation {
             (OperationStep::LockedReading, Answer::Cluster(cluster)) => self.read_locked(cluster, now),
             (OperationStep::LockedRelating, Answer::Relation(relation)) => self.related_locked(relation),
             (OperationStep::Observing, Answer::Observed(observed)) => self.observed(observed),
-            (OperationStep::ReadingCollections, Answer::Observed(read)) => self.collections_read(&read),
+            (OperationStep::ReadingCollections, Answer::Collections(read)) => self.collections_read(&read),
             (OperationStep::AskingSolr, Answer::FailedCores(cores)) => self.failed_cores_listed(&cores),
             (OperationStep::Surveying, Answer::Surveyed(survey)) => self.surveyed(*survey),
             (OperationStep::ReadingAcls, Answer::Acls(read)) => self.acls_read(read),

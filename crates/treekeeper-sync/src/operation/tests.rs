@@ -153,9 +153,11 @@ impl World {
                 _ => self.files_of(&self.files),
             },
             Request::AcquireLock(..) => Answer::Lock(self.lock.clone()),
-            Request::Observe(_) | Request::ReadCollections(_) => {
-                Answer::Observed(Box::new(self.live.clone()))
-            }
+            Request::ReadCollections(_) => Answer::Collections(Box::new(crate::solr::Znodes {
+                tree: self.live.clone(),
+                with_deletions: Default::default(),
+            })),
+            Request::Observe(_) => Answer::Observed(Box::new(self.live.clone())),
             Request::Commit(commitment) => {
                 self.commitments.push(commitment);
                 Answer::Commit(CommitAnswer::Applied { zxid: None })

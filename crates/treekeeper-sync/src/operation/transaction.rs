@@ -37,10 +37,11 @@ impl Operation {
         now: Timestamp,
     ) -> Result<Commitment, Failure> {
         let records = [&self.history_ops(plan, now), backup].concat();
-        match &self.goal {
+        let commitment = match &self.goal {
             Goal::Sync => self.assemble_sync(plan, records, now),
             Goal::Edit(_) => self.assemble_edit(plan, records),
-        }
+        };
+        Ok(commitment?.with_rewrites(&self.configsets.effect.rewrites))
     }
 
     /// Deletes the candidates in reverse order, so that the lock is free when the last transaction is applied.
@@ -232,6 +233,21 @@ impl Operation {
         let around = fence.iter().chain(head).chain(tail);
         limits.fence_bytes = around.map(|op| self.bytes_on_wire(op)).sum();
         limits.fence_operations = operations;
+
+        // A single transaction has each rewrite once, but a batch can need it for any of its causes.
+        let mut single = limits.clone();
+        for rewrite in &self.configsets.effect.rewrites {
+            let bytes = limits.wire.set(&rewrite.path, &rewrite.data);
+            single.fence_bytes += bytes;
+            single.fence_operations += 1;
+            for cause in &rewrite.causes {
+                *limits.attached_bytes.entry(cause.clone()).or_default() += bytes;
+            }
+        }
+        if single != limits && plan::batches(plan, &single).is_ok_and(|batches| batches.len() == 1) {
+            limits = single;
+        }
+
         let batches = plan::batches(plan, &limits).map_err(|too_large| too_large_failure(&too_large))?;
         Ok(batches.into_iter().map(|batch| batch.range).collect())
     }

@@ -3,7 +3,7 @@
 //! This module knows the sizes of ZooKeeper's wire format (jute) but encodes nothing. For the fence and the state,
 //! which every transaction also holds, it only reserves space.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
 use smart_default::SmartDefault;
@@ -49,6 +49,8 @@ pub struct BatchLimits {
     pub fence_bytes: usize,
     /// The number of operations of the fence, `/hosts` and the state in each transaction.
     pub fence_operations: usize,
+    /// The bytes of other writes that must be in the same transaction as the change of a znode.
+    pub attached_bytes: BTreeMap<ZnodePath, usize>,
     pub wire: WireSizes,
 }
 
@@ -131,7 +133,7 @@ pub fn batches(plan: &Plan, limits: &BatchLimits) -> Result<Vec<Batch>, TooLarge
     let sizes: Vec<usize> = plan
         .changes
         .iter()
-        .map(|change| limits.wire.change(change))
+        .map(|change| limits.wire.change(change) + limits.attached_bytes.get(change.path()).unwrap_or(&0))
         .collect();
     if let Some(place) = sizes
         .iter()

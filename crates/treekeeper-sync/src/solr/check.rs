@@ -1,9 +1,11 @@
-//! The check of a plan: the collections that it would break, and the reloads that it needs.
+//! The check of a plan: the collections that it would break, and what Solr needs to load it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, NeededReload};
+use super::files::Files;
 use crate::model::follow_up::Reload;
 use crate::model::{LiveTree, ZnodePath, printable};
 use crate::plan::Plan;
@@ -20,6 +22,28 @@ pub struct PlanEffect {
     pub needed: Vec<NeededReload>,
     /// The reloads that are owed once the plan is applied.
     pub owed: Vec<Reload>,
+    pub rewrites: Vec<Rewrite>,
+    /// The changes that Solr may not load; safe to print.
+    pub warnings: Vec<String>,
+}
+
+/// The znodes that the check of a plan needs.
+#[derive(Clone, Debug, Default)]
+pub struct Reads {
+    /// The znodes below which Solr keeps its collections and live nodes.
+    pub roots: BTreeSet<ZnodePath>,
+    /// The configsets, whose files are needed if they have a `solrconfig.xml`.
+    pub configsets: Vec<ZnodePath>,
+    /// The znodes of which it must be known whether a child was ever deleted.
+    pub parents: BTreeSet<ZnodePath>,
+}
+
+/// The answer to [`Reads`].
+#[derive(Clone, Debug)]
+pub struct Znodes {
+    pub tree: LiveTree,
+    /// The parents of which a child was deleted.
+    pub with_deletions: BTreeSet<ZnodePath>,
 }
 
 impl ChangedConfigsets {
@@ -28,31 +52,50 @@ impl ChangedConfigsets {
         ChangedConfigsets(configsets::changed(plan, live))
     }
 
-    /// Returns the znodes below which the collections must be read; none if the plan does not concern Solr.
-    pub fn roots(&self) -> Vec<ZnodePath> {
-        let roots: BTreeSet<_> = self
-            .0
-            .iter()
-            .map(|configset| SolrCloud::root_of(&configset.path))
-            .collect();
-        roots.into_iter().collect()
+    /// Returns the znodes to read; `None` if the plan does not concern Solr.
+    pub fn reads(&self, live: &LiveTree) -> Option<Reads> {
+        let paths = self.0.iter().map(|configset| &configset.path);
+        (!self.0.is_empty()).then(|| Reads {
+            roots: paths.clone().map(SolrCloud::root_of).collect(),
+            configsets: paths.cloned().collect(),
+            parents: self
+                .0
+                .iter()
+                .filter_map(|configset| parent_of_created(configset, live))
+                .collect(),
+        })
     }
 
     /// Returns the effect on the collections that were `read`. The configsets in `removable` may lose essential files,
     /// and reloads are owed only if they are `automatic`.
-    pub fn effect(self, read: &LiveTree, removable: &[String], automatic: bool) -> PlanEffect {
+    pub fn effect(self, live: &LiveTree, read: &Znodes, removable: &[String], automatic: bool) -> PlanEffect {
         let mut effect = PlanEffect::default();
         let mut clouds = BTreeMap::new();
-        for Configset { path, loses } in self.0 {
+        for configset in self.0 {
+            let path = configset.path.clone();
             let cloud = clouds
                 .entry(SolrCloud::root_of(&path))
-                .or_insert_with_key(|root| SolrCloud::of(root, read));
+                .or_insert_with_key(|root| SolrCloud::of(root, &read.tree));
+
+            let files = Files {
+                configset: &configset,
+                live: &read.tree,
+            };
+            effect.warnings.extend(files.unread_schema_warnings());
+            effect
+                .rewrites
+                .extend(cache::rewrites(&files, &mut effect.warnings));
+            if parent_of_created(&configset, live).is_some_and(|parent| read.with_deletions.contains(&parent))
+            {
+                effect.warnings.push(cache::recreation_warning(&configset));
+            }
+
             let users = ConfigsetUsers::of(&path, cloud);
             if users == ConfigsetUsers::default() {
                 continue;
             }
 
-            if let Some(loses) = loses {
+            if let Some(loses) = configset.loses {
                 if !removable.iter().any(|name| name == path.name()) {
                     effect.broken.push(BrokenConfigset {
                         configset: path,
@@ -84,15 +127,20 @@ impl ChangedConfigsets {
     }
 
     /// Returns the warnings of a plan against a snapshot, which has no collections.
-    pub fn unchecked_warnings(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(|configset| {
+    pub fn unchecked_warnings(&self, live: &LiveTree) -> impl Iterator<Item = String> {
+        let schemas = self
+            .0
+            .iter()
+            .flat_map(|configset| Files { configset, live }.unread_schema_warnings());
+        let losses = self.0.iter().filter_map(|configset| {
             let loses = configset.loses?;
             Some(format!(
                 "the plan leaves {} without {loses}; a sync is refused if a Solr collection uses it, which \
                  a snapshot does not show",
                 printable(configset.path.as_str())
             ))
-        })
+        });
+        losses.chain(schemas)
     }
 }
 
@@ -111,5 +159,16 @@ impl PlanEffect {
                 .filter(|core| names.iter().any(|name| core.starts_with(*name)));
             owed.failed_before = own.cloned().collect();
         }
+    }
+}
+
+/// Returns the live znode below which the plan creates a file that Solr caches, if it creates one.
+fn parent_of_created(configset: &Configset, live: &LiveTree) -> Option<ZnodePath> {
+    if cache::created(configset).is_empty() {
+        return None;
+    }
+    match live.find(&configset.path) {
+        Some(_) => Some(configset.path.clone()),
+        None => configset.path.parent(),
     }
 }

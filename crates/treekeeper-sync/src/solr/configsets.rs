@@ -15,7 +15,7 @@ use crate::plan::{Change, Plan};
 const NAMED_MAX: usize = 20;
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.
-const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];
+pub(super) const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];
 
 /// A configset that a plan changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +23,8 @@ pub struct Configset {
     pub path: ZnodePath,
     /// The essential file that the plan deletes, if any.
     pub loses: Option<EssentialFile>,
+    /// The changes, by the name of the file within the configset.
+    pub changes: BTreeMap<String, Change>,
 }
 
 /// A file without which Solr cannot load a core.
@@ -76,6 +78,10 @@ pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
     }
     let configsets = found.into_iter().map(|(path, files)| Configset {
         loses: loss(&path, &files, live),
+        changes: files
+            .into_iter()
+            .map(|(file, change)| (file.to_owned(), change.clone()))
+            .collect(),
         path,
     });
     configsets.collect()

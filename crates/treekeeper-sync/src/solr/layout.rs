@@ -10,7 +10,7 @@ pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.
     live_nodes node_roles overseer overseer_elect packages.json packagestore packageStore roles.json";
 
 /// The file that every configset has at its top.
-pub(super) const CONFIG_FILE: &str = "solrconfig.xml";
+pub const CONFIG_FILE: &str = "solrconfig.xml";
 
 /// Returns whether a Solr keeps its top-level znodes below this znode.
 pub fn is_home(tree: &LiveTree, id: NodeId) -> bool {

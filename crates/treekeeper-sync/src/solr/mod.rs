@@ -7,9 +7,11 @@
 //! and `initFailures` in a node's core STATUS show the refusal.
 
 mod api;
+mod cache;
 mod check;
 mod cloud;
 mod configsets;
+mod files;
 mod judge;
 pub mod layout;
 mod reload;
@@ -18,7 +20,8 @@ mod response;
 mod tests;
 
 pub use api::{Nodes, Unanswered, core_status, failed_before};
-pub use check::{ChangedConfigsets, PlanEffect};
+pub use cache::Rewrite;
+pub use check::{ChangedConfigsets, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
 pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};
 pub use judge::Evidence;

@@ -4,4 +4,5 @@ pub(super) mod after_sync;
 pub(super) mod configsets;
 pub(super) mod health;
 pub(super) mod solr;
+mod solr_files;
 pub(super) mod solr_owed;

@@ -1,0 +1,199 @@
+//! Solr loads the files that a sync wrote, or the sync warns that it does not.
+
+use crate::support::commands::scene::Scene;
+
+const MOUNT: (&str, &str) = (
+    "treekeeper.toml",
+    "on_drift = 'never-overwrite'\n[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n",
+);
+const CONFIG: &str = "/configs/shop/solrconfig.xml";
+
+fn including(root: &str, href: &str) -> String {
+    format!("<{root} xmlns:x='http://www.w3.org/2001/XInclude'><x:include href='{href}'/></{root}>")
+}
+
+/// Commits exactly these files of the configset `shop`.
+fn commit(scene: &Scene, files: &[(&str, &str)]) {
+    let names: Vec<String> = files.iter().map(|(name, _)| format!("c/shop/{name}")).collect();
+    let mut all = vec![MOUNT, ("c/logs/solrconfig.xml", "<config/>")];
+    all.extend(
+        names
+            .iter()
+            .zip(files)
+            .map(|(name, (_, text))| (&name[..], *text)),
+    );
+    scene.commit("next", &all);
+}
+
+fn run(scene: &Scene, command: &str) -> String {
+    scene.both(
+        &scene
+            .treekeeper
+            .run(&command.split(' ').collect::<Vec<_>>())
+            .expect(0),
+    )
+}
+
+fn sync(scene: &Scene, files: &[(&str, &str)]) -> String {
+    commit(scene, files);
+    run(scene, "sync")
+}
+
+fn last_write(scene: &Scene, path: &str) -> i64 {
+    scene.session.try_get(path).unwrap().1.mzxid
+}
+
+fn is_written_with(scene: &Scene, file: &str) -> bool {
+    last_write(scene, CONFIG) == last_write(scene, &format!("/configs/shop/{file}"))
+}
+
+#[test]
+fn only_an_actual_include_gives_the_including_file_a_new_version() {
+    let cases = [
+        (including("config", "parts/a b.xml"), true),
+        (including("config", "./parts/a%20b.xml"), true),
+        (including("config", "solrres:/parts/a%20b.xml"), true),
+        (including("config", "more/list.xml"), true),
+        (
+            format!(
+                "\u{feff}<?xml version='1.0'?>\r\n{}\r\n",
+                including("config", "more/list.xml")
+            ),
+            true,
+        ),
+        (
+            "<!DOCTYPE config [<!ENTITY a SYSTEM 'more/list.xml'>]><config>&a;</config>".to_owned(),
+            true,
+        ),
+        (including("config", "a b.xml"), false),
+        (including("config", "solrconfig.xml"), false),
+        (
+            format!("<config><!-- {} --></config>", including("old", "parts/a b.xml")),
+            false,
+        ),
+    ];
+    let scene = Scene::new();
+    let list = including("list", "../parts/a%20b.xml");
+    for (config, is_included) in cases {
+        for part in ["<one/>", "<two/>"] {
+            sync(
+                &scene,
+                &[
+                    ("solrconfig.xml", &config),
+                    ("more/list.xml", &list),
+                    ("parts/a b.xml", part),
+                ],
+            );
+        }
+
+        assert_eq!(is_written_with(&scene, "parts/a b.xml"), is_included, "{config}");
+        run(&scene, "diff --exit-code");
+    }
+}
+
+#[test]
+fn every_operation_rewrites_the_live_data_of_the_including_file() {
+    let scene = Scene::new();
+    let edit = |part| commit(&scene, &[("solrconfig.xml", "<config/>"), ("part.xml", part)]);
+    edit("<one/>");
+    run(&scene, "sync");
+    let live = including("config", "part.xml");
+    scene.session.set(CONFIG, live.as_bytes());
+    scene.session.set("/configs/shop/part.xml", b"<urgent/>");
+    edit("<two/>");
+    run(
+        &scene,
+        "plan --check --overwrite /configs/shop/part.xml --out plan.json",
+    );
+
+    for command in ["apply plan.json", "rollback 1", "restore 2"] {
+        let before = last_write(&scene, CONFIG);
+        run(&scene, command);
+
+        assert!(
+            last_write(&scene, CONFIG) > before && is_written_with(&scene, "part.xml"),
+            "{command}"
+        );
+        assert_eq!(scene.session.text(CONFIG), live);
+    }
+}
+
+#[test]
+fn each_batch_with_an_included_file_has_the_rewrite() {
+    let scene = Scene::new();
+    let config = format!(
+        "<config>{}{}</config>",
+        including("a", "a.xml"),
+        including("b", "b.xml")
+    );
+    for letter in ["x", "y"] {
+        let part = format!("<part>{}</part>", letter.repeat(300_000));
+        commit(
+            &scene,
+            &[("solrconfig.xml", &config), ("a.xml", &part), ("b.xml", &part)],
+        );
+        run(&scene, "plan --check");
+        run(&scene, "sync");
+    }
+
+    assert!(is_written_with(&scene, "b.xml"));
+    assert_eq!(scene.session.try_get(CONFIG).unwrap().1.version, 2);
+}
+
+#[test]
+fn a_configset_that_is_added_again_gets_a_warning() {
+    let scene = Scene::new();
+    sync(&scene, &[]);
+    assert!(!sync(&scene, &[("solrconfig.xml", "<one/>")]).contains("warning"));
+    sync(&scene, &[]);
+
+    assert!(sync(&scene, &[("solrconfig.xml", "<two/>")]).contains("the deleted version from their cache"));
+}
+
+#[test]
+fn an_edit_of_a_schema_that_solr_does_not_read_gets_a_warning() {
+    let classic = "<schemaFactory class='solr.ClassicIndexSchemaFactory'/>";
+    let cases = [
+        ("<config/>".to_owned(), "managed-schema.xml", "schema.xml"),
+        (
+            format!("<config><!-- {classic} --></config>"),
+            "managed-schema",
+            "schema.xml",
+        ),
+        (
+            format!("<config>{classic}</config>"),
+            "schema.xml",
+            "managed-schema.xml",
+        ),
+        (
+            including("config", "factory.xml"),
+            "schema.xml",
+            "managed-schema.xml",
+        ),
+    ];
+    for (config, read, ignored) in cases {
+        let scene = Scene::new();
+        let edit = |one, other| {
+            sync(
+                &scene,
+                &[
+                    ("solrconfig.xml", &config),
+                    ("factory.xml", classic),
+                    (read, one),
+                    (ignored, other),
+                ],
+            )
+        };
+        edit("<old/>", "<old/>");
+
+        assert!(!edit("<new/>", "<old/>").contains("warning"), "{config}");
+        let said = edit("<new/>", "<new/>");
+        assert!(
+            said.contains(&format!(
+                "{ignored} has no effect, because Solr reads {read} instead"
+            )),
+            "{said}"
+        );
+        assert!(said.contains("ClassicIndexSchemaFactory"), "{said}");
+    }
+}

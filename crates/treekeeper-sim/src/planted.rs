@@ -27,6 +27,9 @@ pub const VALUE: &str = "value";
 /// The one file of Solr's configset.
 pub const SOLR_FILE: &str = "/app/configs/shop/schema";
 
+/// The cores of Solr's collection, one on each node.
+pub const SOLR_CORES: [&str; 2] = ["shop_shard1_replica_n0", "shop_shard1_replica_n1"];
+
 /// The data of a damaged record.
 pub const DAMAGED: &[u8] = b"damaged";
 

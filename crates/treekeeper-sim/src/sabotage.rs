@@ -154,6 +154,8 @@ pub enum Bug {
     ApprovesNewest,
     /// A reload without a verdict is no longer owed.
     ReloadForgotten,
+    /// A replica that a reload has skipped is not recorded.
+    ReplicaForgotten,
     /// A damaged record is taken for an absent one.
     UnreadableIsEmpty,
 }

@@ -1,6 +1,7 @@
 //! A SolrCloud with two nodes and one collection, which answers the product's own requests.
 //!
-//! It refuses a file with a bad value while its old core keeps serving, is sometimes slow, and can lose a node.
+//! It refuses a file with a bad value while its old core keeps serving, is sometimes slow, and can lose a node,
+//! which returns with the files that it had.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use treekeeper_core::model::follow_up::Reload;
 use treekeeper_core::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::solr::{Configsets, Evidence, Nodes, Response, SolrCloud, Unanswered};
 
-use crate::planted::{Harm, SOLR_FILE};
+use crate::planted::{Harm, SOLR_CORES, SOLR_FILE};
 use crate::process::Clock;
 use crate::time::{MILLISECOND, Micros};
 use crate::world::World;
@@ -60,10 +61,10 @@ impl Solr {
 
     /// Returns the znodes in which Solr keeps its collection and its live nodes.
     pub fn znodes(&self) -> LiveTree {
-        let replica = |node| {
+        let replica = |node: usize| {
             (
-                core(node),
-                json!({ "core": core(node), "node_name": node.to_string(), "state": "active" }),
+                SOLR_CORES[node],
+                json!({ "core": SOLR_CORES[node], "node_name": node.to_string(), "state": "active" }),
             )
         };
         let shards = json!({ "shard1": { "replicas": BTreeMap::from(NODES.map(replica)) } });
@@ -99,7 +100,8 @@ impl Solr {
             self.world.count("solr: refused");
         } else {
             self.world.count("solr: loaded");
-            self.world.with_checker(|checker| checker.solr_loaded());
+            self.world
+                .with_checker(|checker| checker.solr_loaded(SOLR_CORES[node]));
         }
         !is_refused
     }
@@ -119,7 +121,7 @@ impl Solr {
     fn answer(&self, node: usize, parameters: &BTreeMap<&str, &str>) -> Value {
         match (parameters["action"], parameters.get("async")) {
             ("STATUS", _) if self.nodes.borrow()[node].has_failed => {
-                json!({ "initFailures": { core(node): "a bad value" } })
+                json!({ "initFailures": { SOLR_CORES[node]: "a bad value" } })
             }
             ("STATUS", _) => json!({ "initFailures": {} }),
             ("RELOAD", _) if parameters.contains_key("core") => {
@@ -226,8 +228,4 @@ impl Configsets for Solr {
     fn are_promoted(&self) -> bool {
         true
     }
-}
-
-fn core(node: usize) -> String {
-    format!("{COLLECTION}_shard1_replica_n{node}")
 }

@@ -10,14 +10,15 @@ use treekeeper_core::solr::{Reads, Znodes};
 
 use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 
-/// Reads the live nodes and the collections below these znodes, with each collection's `state.json`.
+/// Reads the live nodes and the collections below these znodes, with each collection's `state.json` and its
+/// children.
 ///
 /// A znode that may not be read is marked as unread in the tree.
 ///
 /// # Errors
 /// A lost session, the request deadline.
 pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<LiveTree, ZkError> {
-    let mut nodes = Vec::new();
+    let (mut nodes, mut states) = (Vec::new(), Vec::new());
     for parent in roots
         .iter()
         .flat_map(|root| ["collections", "live_nodes"].map(|name| root.join(name)))
@@ -31,19 +32,23 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
         nodes.push(parent.clone());
         for child in names.iter().map(|name| parent.join(name)) {
             let state = (parent.name() == "collections").then(|| child.join("state.json"));
-            nodes.extend([child].into_iter().chain(state));
+            states.extend(state);
+            nodes.push(child);
         }
     }
     // A `state.json` can have a megabyte, so they are not read in batches.
-    let (tree, scope) = (Tree::new(LiveNode::unread()), Scope::new(Vec::new(), nodes));
-    observe_more(
-        session,
-        tree,
-        &scope,
-        ReadMethod::Single,
-        &ExpectedChildren::default(),
-    )
-    .await
+    let mut tree = Tree::new(LiveNode::unread());
+    for scope in [Scope::new(Vec::new(), nodes), Scope::new(states, Vec::new())] {
+        tree = observe_more(
+            session,
+            tree,
+            &scope,
+            ReadMethod::Single,
+            &ExpectedChildren::default(),
+        )
+        .await?;
+    }
+    Ok(tree)
 }
 
 /// Reads the znodes that the check of a plan needs.

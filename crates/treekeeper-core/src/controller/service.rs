@@ -14,6 +14,7 @@ use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::intervention;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{Owed, Step, StepResult};
+use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 use crate::model::{OnDrift, Revision, ZnodePath};
 use crate::operation::{Event, Receipt, Restore};
 use crate::plan::DriftFingerprint;
@@ -21,7 +22,7 @@ use crate::promotion::{Facts, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
-use crate::solr::ReloadResults;
+use crate::solr::{CatchUp, ReloadResults};
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;
@@ -111,6 +112,14 @@ pub trait Service: Clone {
         owed: (&Owed, &ClusterReading),
         receipt: &mut Receipt,
     ) -> Round;
+    /// Reloads the skipped Solr replicas that are active again.
+    async fn catch_up(
+        &self,
+        session: &Session<Self>,
+        skipped: &SkippedReplicas,
+        cluster: &ClusterReading,
+    ) -> CatchUp;
+
     /// Runs the optional commands, and returns the name of each with its error, if any.
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;
 }
@@ -141,6 +150,9 @@ pub struct Round {
     pub results: Vec<(Step, StepResult)>,
     /// Whether a collection that was broken before has loaded.
     pub is_fix: bool,
+    pub replicas: ReplicaChanges,
+    /// Whether no step was run, because the cluster is stopped or a sync is incomplete.
+    pub is_postponed: bool,
 }
 
 impl Round {
@@ -159,6 +171,8 @@ impl Round {
         Round {
             results: results.collect(),
             is_fix: reloads.is_fix,
+            replicas: reloads.replicas,
+            is_postponed: false,
         }
     }
 }

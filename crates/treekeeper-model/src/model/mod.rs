@@ -18,7 +18,9 @@ pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::{Intent, SyncGrants};
 pub use options::layers::Layers;
 pub use records::observed::{Observed, RecordFault};
-pub use records::{audit, backup, cluster, fleet_stop, follow_up, hardening, history, lock_queue, pauses};
+pub use records::{
+    audit, backup, cluster, fleet_stop, follow_up, hardening, history, lock_queue, pauses, skipped,
+};
 pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};
 pub use secrets::redaction::{Redaction, is_redacted};

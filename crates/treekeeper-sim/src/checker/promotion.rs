@@ -1,4 +1,4 @@
-//! Checks a fleet against P1 to P13 of docs/internals/testing.md.
+//! Checks a fleet against P1 to P14 of docs/internals/testing.md.
 //!
 //! It judges by what is in the znodes and for how long. No verdict of the product permits anything here: one
 //! that has failed only demands a notification.
@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::mirror::{Mirror, path_of};
 use super::{Checker, HOSTS, STATE, Who};
 use crate::commit::root_of;
-use crate::planted::{DAMAGED, Harm, Planted, SOLR_FILE};
+use crate::planted::{DAMAGED, Harm, Planted, SOLR_CORES, SOLR_FILE};
 use crate::repository::Repository;
 use crate::time::{MILLISECOND, Micros};
 
@@ -64,6 +64,8 @@ pub struct Promotion {
     has_reloads: bool,
     /// The clusters in which an operation has written Solr's file since Solr last loaded it.
     unloaded: BTreeSet<usize>,
+    /// The same for each core.
+    stale: BTreeSet<(usize, &'static str)>,
     /// The commits that have arrived in each cluster.
     completed: BTreeSet<(usize, String)>,
     /// Those that arrived with a file that Solr has not loaded since.
@@ -96,6 +98,7 @@ impl Promotion {
             checks: BTreeMap::new(),
             has_reloads: false,
             unloaded: BTreeSet::new(),
+            stale: BTreeSet::new(),
             completed: BTreeSet::new(),
             unproven: BTreeSet::new(),
             damaged: BTreeMap::new(),
@@ -294,6 +297,7 @@ impl Promotion {
         };
         if writes(SOLR_FILE) {
             self.unloaded.insert(cluster);
+            self.stale.extend(SOLR_CORES.map(|core| (cluster, core)));
         }
 
         let commit = mirror.property(STATE, "commit").and_then(Value::as_str);
@@ -303,6 +307,42 @@ impl Promotion {
         {
             self.unproven.insert((cluster, commit.to_owned()));
         }
+    }
+
+    /// P14: every core has the files of a commit that has passed, unless a record that the status shows says otherwise.
+    fn judge_replicas(&self, cluster: usize, mirror: &Mirror) -> Judged {
+        let list = |path, key| {
+            mirror
+                .property(path, key)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+        };
+        for core in SOLR_CORES
+            .into_iter()
+            .filter(|core| self.stale.contains(&(cluster, core)))
+        {
+            let current = mirror.property("/treekeeper/promotion", "current");
+            let has_passed = list("/treekeeper/promotion", "verdicts")
+                .any(|it| Some(&it["commit"]) == current && it["state"] == "passed");
+            let is_named = mirror
+                .property("/treekeeper/follow-up-skipped", "configsets")
+                .is_some_and(|all| all.to_string().contains(core));
+            // An owed or failed reload, as after a heal, stands for all replicas.
+            let is_owed = mirror
+                .nodes
+                .keys()
+                .any(|path| path.starts_with("/treekeeper/follow-up-owed-"));
+            let has_failed = list("/treekeeper/follow-up-failures", "failures")
+                .any(|it| it["is_open"] == true && it["step"].to_string().contains("the reload"));
+            if has_passed && !is_named && !is_owed && !has_failed {
+                return Err((
+                    "P14",
+                    format!("{core} of cluster {cluster} has old files, and no record names it"),
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// P12: no commit passes before Solr has loaded its file.
@@ -340,6 +380,7 @@ impl Promotion {
         if self.has_reloads && matches!(who, Some(Who::Treekeeper(_))) {
             self.note_solr_file(cluster, mirror, transaction);
         }
+        self.judge_replicas(cluster, mirror)?;
         for path in transaction.changes.iter().map(path_of) {
             match (path, who) {
                 (PAUSES, _) if checker.has_damaged_pauses() => drop(self.damaged.insert(cluster, now)),
@@ -445,19 +486,24 @@ impl Checker {
             .is_some_and(|node| &node.data[..] == DAMAGED)
     }
 
-    /// Notes that Solr has loaded its file as it is now.
-    pub fn solr_loaded(&self) {
+    /// Notes that a core has loaded its file as it is now.
+    pub fn solr_loaded(&self, core: &'static str) {
         if let Some((promotion, cluster)) = &self.promotion {
             let mut promotion = promotion.borrow_mut();
             promotion.unloaded.remove(cluster);
+            promotion.stale.remove(&(*cluster, core));
             promotion.unproven.retain(|(other, _)| other != cluster);
         }
     }
 
-    /// P12: Solr has loaded the last write of its file.
+    /// P12: every core has loaded the last write of its file.
     pub fn judge_reloads(&mut self) {
         if let Some((promotion, cluster)) = self.promotion.clone()
-            && promotion.borrow().unloaded.contains(&cluster)
+            && promotion
+                .borrow()
+                .stale
+                .iter()
+                .any(|(other, _)| *other == cluster)
         {
             self.blame("P12", format!("the Solr of cluster {cluster} was not reloaded"));
         }

@@ -1,5 +1,5 @@
 //! Seeds of the simulator, none of which may show a violation of I1 to I14, of S1 to S10 of daemons, of A1 to A5 of agents,
-//! or of P1 to P13 of promotion.
+//! or of P1 to P14 of promotion.
 //!
 //! `cargo run --profile sim -p treekeeper-sim -- --first 10000 --seeds 1000000` is the long form.
 

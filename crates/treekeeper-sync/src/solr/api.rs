@@ -11,8 +11,9 @@ use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 
 use super::cloud::Collection;
-use super::judge::Evidence;
+use super::judge::{Evidence, LOAD_FAILED};
 use super::response::{Reloaded, Request, Response};
+use crate::model::follow_up::Reload;
 use crate::model::printable;
 
 /// The timeout of the request that is sent under the cluster lock.
@@ -24,6 +25,8 @@ const REQUEST_MAX: Duration = Duration::from_secs(15);
 const SYNCHRONOUS_MAX: Duration = Duration::from_secs(10);
 /// A collection with more replicas is reloaded asynchronously at once.
 const SYNCHRONOUS_REPLICAS_MAX: usize = 16;
+/// How often a request for one core is sent to fewer URLs than this, any of which can be a load balancer.
+const BALANCED_TRIES: usize = 16;
 const POLL: Duration = Duration::from_millis(250);
 
 const COLLECTIONS: &str = "/admin/collections";
@@ -91,14 +94,14 @@ pub async fn core_status<N: Nodes>(
     response.failed_cores().map_err(|why| format!("{node} {why}"))
 }
 
-/// Reloads collections, each given with the cores that had failed before the write, and revives their dead cores.
+/// Reloads collections, each given with its owed reload, and revives their dead cores.
 /// Calls `advance` after each collection. Also returns why some of the nodes did not respond.
 ///
 /// # Errors
 /// Fails if no node responds. The message is safe to print.
 pub(super) async fn reload_all<'a>(
     solr: &impl Nodes,
-    collections: &[(&'a Collection, &'a BTreeSet<String>)],
+    collections: &[(&'a Collection, &'a Reload)],
     advance: impl Fn(),
 ) -> Result<(Vec<Evidence<'a>>, Vec<String>), String> {
     let (nodes, silent) = failed_cores(solr, solr.urls().iter(), REQUEST_MAX).await;
@@ -108,16 +111,24 @@ pub(super) async fn reload_all<'a>(
     }
 
     let is_slow = Cell::new(false);
-    let reloads = collections.iter().map(async |&(collection, failed_before)| {
+    let reloads = collections.iter().map(async |&(collection, owed)| {
         let reloaded = reload_collection(solr, &nodes, collection, &is_slow).await;
-        advance();
-        Evidence {
+        let mut evidence = Evidence {
             collection,
-            failed_before,
+            failed_before: &owed.failed_before,
+            was_down: owed.was_down,
             reloaded,
             failed: BTreeMap::new(),
             revived: BTreeSet::new(),
+        };
+        if collection.has_per_replica_state
+            && evidence.reloaded.is_ok()
+            && let Err(why) = reload_each_core(solr, &nodes, &mut evidence).await
+        {
+            evidence.reloaded = Err(why);
         }
+        advance();
+        evidence
     });
     let mut all: Vec<Evidence<'a>> = stream::iter(reloads).buffered(solr.parallel()).collect().await;
 
@@ -147,6 +158,39 @@ async fn failed_cores<'a, N: Nodes>(
     (failed, silent)
 }
 
+/// Reloads the active cores that a collection's RELOAD has missed: it selects them by the states in `state.json`, which
+/// are stale with `perReplicaState`.
+async fn reload_each_core<N: Nodes>(
+    solr: &N,
+    nodes: &[&N::Url],
+    evidence: &mut Evidence<'_>,
+) -> Result<(), String> {
+    let replicas = &evidence.collection.replicas;
+    for replica in replicas {
+        if !replica.is_active() || evidence.has_loaded(replica) || evidence.has_failed(replica) {
+            continue;
+        }
+
+        // Only the core's own node takes the request, and a load balancer may need several to reach it.
+        for node in nodes.iter().cycle().take(nodes.len().max(BALANCED_TRIES)) {
+            let parameters = [("action", "RELOAD"), ("core", &replica.core)];
+            let response = solr.get(node, CORES, &parameters, solr.timeout()).await?;
+            match response.body() {
+                Ok(_) => drop(evidence.revived.insert(replica.core.clone())),
+                Err(_) if response.lacks_core() => continue,
+                Err(why) if LOAD_FAILED.iter().any(|words| why.contains(words)) => {
+                    evidence
+                        .failed
+                        .insert(replica.core.clone(), response.root_cause().unwrap_or(why));
+                }
+                Err(why) => return Err(format!("{node} {why}")),
+            }
+            break;
+        }
+    }
+    Ok(())
+}
+
 /// Reloads the failed cores of the collections one by one. That revives a dead core, which a collection's RELOAD
 /// skips, and otherwise gives the root cause, which `initFailures` lacks.
 async fn retry_failed_cores<N: Nodes>(
@@ -174,7 +218,10 @@ async fn retry_failed_cores<N: Nodes>(
     let retried: Vec<_> = stream::iter(retries).buffered(solr.parallel()).collect().await;
     for (owner, core, error, response) in retried {
         match response {
-            Ok(response) if response.body().is_ok() => drop(all[owner].revived.insert(core)),
+            Ok(response) if response.body().is_ok() => {
+                all[owner].failed.remove(&core);
+                all[owner].revived.insert(core);
+            }
             Ok(response) if response.is_timeout() => {
                 all[owner].reloaded = Err(format!("the reload of {core} timed out"))
             }

@@ -2,7 +2,7 @@
 //!
 //! Solr keeps `configs`, `collections` and `live_nodes` side by side, in the root of the cluster or below any znode.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
 use serde_json::Value;
@@ -29,16 +29,20 @@ pub struct Collection {
     pub name: String,
     pub configset: String,
     pub replicas: Vec<Replica>,
+    /// Whether the states of the replicas are in the children of `state.json`.
+    pub has_per_replica_state: bool,
 }
 
 /// One core of a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replica {
+    /// Such as `core_node2`.
+    pub name: String,
     pub core: String,
     pub node: String,
     /// Whether its node is live, or may be.
     pub is_live: bool,
-    /// Such as `active`, `recovering` or `down`; `None` if `state.json` does not have the current state.
+    /// Such as `active`, `recovering` or `down`; `None` if it is unknown.
     pub state: Option<String>,
 }
 
@@ -94,21 +98,30 @@ impl SolrCloud {
         // Solr 9 and later keep the name in `state.json`, and earlier versions in the collection's znode.
         let configset =
             text(&state["configName"]).or_else(|| text(&json(&read.content(id).data)?["configName"]));
-        let has_states = !matches!(state["perReplicaState"].to_string().as_str(), "true" | "\"true\"");
-        let replicas = values(&state["shards"]).flat_map(|shard| values(&shard["replicas"]));
-        let replicas = replicas.map(|replica| {
+        let own_states = per_replica_states(read, id);
+        let has_per_replica_state =
+            matches!(state["perReplicaState"].to_string().as_str(), "true" | "\"true\"");
+        let replicas =
+            values(&state["shards"]).flat_map(|shard| shard["replicas"].as_object().into_iter().flatten());
+        let replicas = replicas.map(|(name, replica)| {
             let node = text(&replica["node_name"]).unwrap_or_default();
             Replica {
+                name: name.clone(),
                 core: text(&replica["core"]).unwrap_or_default(),
                 is_live: self.live_nodes.as_ref().is_none_or(|live| live.contains(&node)),
                 node,
-                state: text(&replica["state"]).filter(|_| has_states),
+                state: if has_per_replica_state {
+                    own_states.get(name.as_str()).map(|state| (*state).to_owned())
+                } else {
+                    text(&replica["state"])
+                },
             }
         });
         Ok(Collection {
             name: name.to_owned(),
             configset: configset.ok_or(id)?,
             replicas: replicas.collect(),
+            has_per_replica_state,
         })
     }
 }
@@ -119,6 +132,37 @@ impl Collection {
         let mut live = self.replicas.iter().filter(|it| it.is_live).peekable();
         live.peek().is_some() && live.all(|it| it.state.as_deref() == Some("down"))
     }
+}
+
+impl Replica {
+    /// Returns whether the replica serves requests, or may.
+    pub fn is_active(&self) -> bool {
+        self.is_live && self.state.as_deref().is_none_or(|state| state == "active")
+    }
+}
+
+/// Returns the newest state of each replica among the children of `state.json`, which are named `REPLICA:VERSION:STATE`.
+fn per_replica_states(read: &LiveTree, collection: NodeId) -> BTreeMap<&str, &'static str> {
+    let parse = |id| {
+        let mut parts = read.name(id).split(':');
+        let (replica, version) = (parts.next()?, parts.next()?.parse::<u64>().ok()?);
+        let state = match parts.next()? {
+            "A" => "active",
+            "R" => "recovering",
+            "F" => "recovery_failed",
+            _ => "down",
+        };
+        Some((version, replica, state))
+    };
+    let children = read
+        .child(collection, "state.json")
+        .into_iter()
+        .flat_map(|state| read.children(state));
+    let oldest_first: BTreeSet<_> = children.filter_map(parse).collect();
+    oldest_first
+        .into_iter()
+        .map(|(_, replica, state)| (replica, state))
+        .collect()
 }
 
 /// Parses JSON, which Solr compresses with zlib above `minStateByteLenForCompression`.

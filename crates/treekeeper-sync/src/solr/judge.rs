@@ -8,7 +8,7 @@ use crate::model::follow_up::StepResult;
 use crate::model::{listed, printable};
 
 /// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.
-const LOAD_FAILED: [&str; 2] = ["Unable to reload core", "Error handling 'reload' action"];
+pub(super) const LOAD_FAILED: [&str; 2] = ["Unable to reload core", "Error handling 'reload' action"];
 
 /// Causes that are in the machine or the network, and not in the configuration.
 const NOT_CONFIGURATION: [&str; 12] = [
@@ -35,11 +35,13 @@ pub struct Evidence<'a> {
     pub collection: &'a Collection,
     /// The cores that Solr could not load before the write.
     pub failed_before: &'a BTreeSet<String>,
+    /// Whether a collection of the configset was down before the write.
+    pub was_down: bool,
     /// The result of its RELOAD, or why there is none.
     pub reloaded: Result<Reloaded, String>,
     /// The cores that the configured nodes still cannot load, each with the cause.
     pub failed: BTreeMap<String, String>,
-    /// The cores that had failed, and have loaded when they were reloaded one by one.
+    /// The cores that have loaded when they were reloaded one by one.
     pub revived: BTreeSet<String>,
 }
 
@@ -100,8 +102,42 @@ impl Evidence<'_> {
 
     /// Returns whether the reload has repaired a core that was broken before.
     pub fn is_fix(&self) -> bool {
-        let was_broken = |core: &String| self.has_core(core) && !self.failed.contains_key(core);
-        self.failed_before.iter().any(was_broken)
+        let was_broken = |replica: &Replica| self.failed_before.contains(&replica.core);
+        !self.failed_before.is_disjoint(&self.revived)
+            || self
+                .collection
+                .replicas
+                .iter()
+                .any(|it| was_broken(it) && self.has_loaded(it))
+    }
+
+    /// Returns whether a replica is known to have loaded the files.
+    pub fn has_loaded(&self, replica: &Replica) -> bool {
+        let mut succeeded = self.reloaded.iter().flat_map(|reloaded| &reloaded.succeeded);
+        self.revived.contains(&replica.core)
+            || (replica.is_active()
+                && !self.has_failed(replica)
+                && succeeded.any(|key| self.covers(key, replica)))
+    }
+
+    /// Returns whether Solr has reported a failure of a replica.
+    pub fn has_failed(&self, replica: &Replica) -> bool {
+        let mut failed = self.reloaded.iter().flat_map(|reloaded| reloaded.failed.keys());
+        self.failed.contains_key(&replica.core) || failed.any(|key| self.covers(key, replica))
+    }
+
+    /// Returns whether a key of the RELOAD's result stands for a replica. One that names no replica stands for its node.
+    fn covers(&self, key: &str, replica: &Replica) -> bool {
+        let Some(suffix) = key.strip_prefix(&replica.node) else {
+            return false;
+        };
+        let is_named = |it: &Replica| suffix.ends_with(&it.name) || suffix.ends_with(&it.core);
+        is_named(replica)
+            || !self
+                .collection
+                .replicas
+                .iter()
+                .any(|it| it.node == replica.node && is_named(it))
     }
 
     /// Judges the reload.
@@ -114,22 +150,20 @@ impl Evidence<'_> {
                 return Judgement { result, warnings };
             }
         };
-        let is_reloaded = |it: &Replica| {
-            let is_active = it.state.as_deref().is_none_or(|state| state == "active");
-            self.revived.contains(&it.core) || (is_active && reloaded.succeeded.contains(&it.node))
-        };
-        let has_failed =
-            |it: &Replica| self.failed.contains_key(&it.core) || reloaded.failed.contains_key(&it.node);
-        let left = replicas.iter().filter(|it| !is_reloaded(it) && !has_failed(it));
+        let left = replicas
+            .iter()
+            .filter(|it| !self.has_loaded(it) && !self.has_failed(it));
         let (passed_over, offline): (Vec<&Replica>, Vec<&Replica>) = left.partition(|it| it.is_live);
         // A recovering core has loaded the old configuration, and Solr reloads only active ones.
         let is_running = |it: &&&Replica| matches!(it.state.as_deref(), Some("recovering" | "active"));
         let unproven = match passed_over.iter().find(is_running) {
+Some(replica) if self.collection.has_per_replica_state && replica.is_active() => Some(format!(
+ "{name} has perReplicaState, so each core needs its own reload: add the node of {} to `url` in [solr]", named(&[replica]))),
             Some(replica) => Some(format!(
                 "Solr did not reload {}: it is recovering, or `url` in [solr] names another cluster",
                 named(&[replica])
             )),
-            None => (!passed_over.is_empty() && !replicas.iter().any(|it| is_reloaded(it) || has_failed(it)))
+            None => (!passed_over.is_empty() && !replicas.iter().any(|it| self.has_loaded(it) || self.has_failed(it)))
                 .then(|| {
                     format!(
                         "no replica of {name} is active, as when Solr starts with files that it cannot parse; if the log \
@@ -138,11 +172,25 @@ impl Evidence<'_> {
                     )
                 }),
         };
-        let results = self.failures(reloaded).chain(unproven.map(StepResult::NoVerdict));
+        let of_cores = self
+            .failed
+            .iter()
+            .filter_map(|(core, cause)| self.judge_core(core, cause));
+        let of_keys = reloaded
+            .failed
+            .iter()
+            .filter_map(|(key, message)| self.judge_key(key, message));
+        let results = of_cores.chain(of_keys).chain(unproven.map(StepResult::NoVerdict));
+        let dead = replicas.iter().filter(|it| {
+            self.failed
+                .get(&it.core)
+                .is_some_and(|cause| self.judge_core(&it.core, cause).is_none())
+        });
         let is_offline = !offline.is_empty() && offline.len() == replicas.len();
         let warnings = [
             (offline, "whose node is not live"),
             (passed_over, "which is not active"),
+            (dead.collect(), "which was broken before this change"),
         ];
         let warnings = warnings.into_iter().filter(|(left, _)| !left.is_empty());
         Judgement {
@@ -153,39 +201,50 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns a result for each core that has failed, and for each failed node that no such core explains.
-    fn failures<'a>(&'a self, reloaded: &'a Reloaded) -> impl Iterator<Item = StepResult> + 'a {
-        let name = || printable(&self.collection.name);
-        let of_cores = self.failed.iter().map(move |(core, cause)| match () {
-            () if self.failed_before.contains(core) => StepResult::BrokenBefore(format!(
-                "the collection {} was broken before this change, and still is: {cause}",
-                name()
-            )),
-            () if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) => {
-                StepResult::NoVerdict(format!("Solr could not reload {}: {cause}", name()))
-            }
-            () => StepResult::Refused(format!("Solr refused to reload {}: {cause}", name())),
-        });
-        let of_nodes = reloaded.failed.iter().filter_map(move |(node, message)| {
-            let has_tried = LOAD_FAILED.iter().any(|words| message.contains(words));
-            let failure = format!("{} on {}: {message}", name(), printable(node));
-            if !has_tried {
-                return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
-            }
-            // A node that is not configured has the same files, so the failed cores of the others explain it.
-            (self.failed.is_empty() && !self.is_revived(node)).then(|| {
-                StepResult::Refused(format!(
-                    "Solr refused to reload {failure}; that node's log has the cause"
-                ))
-            })
-        });
-        of_cores.chain(of_nodes)
+    /// Judges a core that cannot be loaded; `None` if it was dead before and another replica has loaded the same files.
+    fn judge_core(&self, core: &str, cause: &str) -> Option<StepResult> {
+        let (name, replicas) = (printable(&self.collection.name), &self.collection.replicas);
+        let had_failed = self.failed_before.contains(core);
+        // Behind a load balancer, the request before the write sees only one node.
+        let is_down = replicas.iter().any(|it| it.core == core && !it.is_active());
+
+        if (had_failed || is_down) && replicas.iter().any(|it| self.has_loaded(it)) {
+            None
+        } else if had_failed {
+            Some(StepResult::BrokenBefore(format!(
+                "the collection {name} was broken before this change, and still is: {cause}"
+            )))
+        } else if (is_down && (self.was_down || replicas.iter().any(Replica::is_active)))
+            || NOT_CONFIGURATION.iter().any(|words| cause.contains(words))
+        {
+            Some(StepResult::NoVerdict(format!(
+                "Solr could not reload {name}: {cause}"
+            )))
+        } else {
+            Some(StepResult::Refused(format!(
+                "Solr refused to reload {name}: {cause}"
+            )))
+        }
     }
 
-    /// Returns whether the cores that failed on a node have loaded since.
-    fn is_revived(&self, node: &str) -> bool {
-        let mut replicas = self.collection.replicas.iter();
-        replicas.any(|it| it.node == node && self.revived.contains(&it.core))
+    /// Judges a failure in the RELOAD's result; `None` if the result of a core explains it.
+    fn judge_key(&self, key: &str, message: &str) -> Option<StepResult> {
+        let Collection { name, replicas, .. } = self.collection;
+        let failure = format!("{} on {}: {message}", printable(name), printable(key));
+        if !LOAD_FAILED.iter().any(|words| message.contains(words)) {
+            return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
+        }
+
+        // A node that is not configured has the same files, so a running core that fails explains it. A dead one does not.
+        let is_running = |core: &String| replicas.iter().all(|it| it.core != *core || it.is_active());
+        let has_loaded_since =
+            |it: &Replica| it.is_active() && self.covers(key, it) && self.revived.contains(&it.core);
+        if self.failed.keys().any(is_running) || replicas.iter().any(has_loaded_since) {
+            return None;
+        }
+        Some(StepResult::Refused(format!(
+            "Solr refused to reload {failure}; that node's log has the cause"
+        )))
     }
 }
 

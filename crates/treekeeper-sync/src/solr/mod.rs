@@ -8,6 +8,7 @@
 
 mod api;
 mod cache;
+mod catch_up;
 mod check;
 mod cloud;
 mod configsets;
@@ -21,6 +22,7 @@ mod tests;
 
 pub use api::{Nodes, Unanswered, core_status, failed_before};
 pub use cache::Rewrite;
+pub use catch_up::{CatchUp, catch_up};
 pub use check::{ChangedConfigsets, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
 pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};

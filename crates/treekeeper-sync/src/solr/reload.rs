@@ -6,6 +6,7 @@ use super::api::{self, Nodes};
 use super::cloud::SolrCloud;
 use super::judge::Evidence;
 use crate::model::follow_up::{Reload, StepResult};
+use crate::model::skipped::ReplicaChanges;
 use crate::model::{ZnodePath, printable};
 
 /// The configsets of one cluster, in ZooKeeper or in the simulator.
@@ -33,6 +34,7 @@ pub struct ReloadResults {
     pub reloaded: Vec<String>,
     /// Whether a collection that was broken before has loaded.
     pub is_fix: bool,
+    pub replicas: ReplicaChanges,
     /// Safe to print.
     pub warnings: Vec<String>,
 }
@@ -71,7 +73,7 @@ async fn attempt(
         for user in users.flat_map(|cloud| cloud.users(&reload.configset)) {
             if !reload.done.contains(&user.name) {
                 owners.push(&reload.configset);
-                collections.push((user, &reload.failed_before));
+                collections.push((user, *reload));
             }
         }
     }
@@ -130,6 +132,22 @@ fn judge(
     for evidence in all {
         let (judgement, name) = (evidence.judge(), &evidence.collection.name);
         round.warnings.extend(judgement.warnings);
+        // After any other result, the reload of the whole collection stays owed, or the status has its failure.
+        let is_finished = matches!(judgement.result, None | Some(StepResult::Done));
+        for replica in &evidence.collection.replicas {
+            let (configset, core) = (reload.configset.clone(), replica.core.clone());
+            if evidence.has_loaded(replica) {
+                round.replicas.ended.push((configset, core));
+            } else if is_finished {
+                round
+                    .replicas
+                    .skipped
+                    .entry(configset)
+                    .or_default()
+                    .insert(core, replica.node.clone());
+            }
+        }
+
         match &judgement.result {
             Some(StepResult::Done) => {
                 reload.done.insert(name.clone());

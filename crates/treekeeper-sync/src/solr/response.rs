@@ -16,7 +16,8 @@ pub struct Response {
     body: Value,
 }
 
-/// The result of a collection's RELOAD, by node.
+/// The result of a collection's RELOAD. Each key is the name of a node, which since Solr 10.1 is followed by that
+/// of a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reloaded {
     pub succeeded: BTreeSet<String>,
@@ -68,6 +69,13 @@ impl Response {
     pub fn is_timeout(&self) -> bool {
         let message = self.body["error"]["msg"].as_str().unwrap_or_default();
         matches!(self.status, 408 | 504) || message.contains("time out")
+    }
+
+    /// Returns whether the node that responded does not have the core of a request.
+    pub fn lacks_core(&self) -> bool {
+        self.body["error"]["msg"]
+            .as_str()
+            .is_some_and(|message| message.contains("No such core"))
     }
 
     /// Returns the cores that a core STATUS reports as failed, each with its error.

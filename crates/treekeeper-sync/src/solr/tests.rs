@@ -20,6 +20,7 @@ macro_rules! recorded {
 
 fn replica(core: &str, node: &str, state: &str) -> Replica {
     Replica {
+        name: format!("node_of_{core}"),
         core: core.to_owned(),
         node: node.to_owned(),
         is_live: node != "gone",
@@ -33,10 +34,12 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         name: "shop".to_owned(),
         configset: "shop".to_owned(),
         replicas: replicas.to_vec(),
+        has_per_replica_state: false,
     };
     let evidence = Evidence {
         collection: &collection,
         failed_before: &BTreeSet::from_iter(was_broken.then(|| CORE.to_owned())),
+        was_down: false,
         reloaded: response.reloaded(),
         failed: BTreeMap::from_iter(cause.map(|cause| (CORE.to_owned(), cause.to_owned()))),
         revived: BTreeSet::new(),
@@ -112,4 +115,49 @@ fn the_root_cause_is_one_line_that_names_the_place() {
     assert_snapshot!(recorded!(500, "core-class").root_cause().unwrap(), @"Error loading class 'solr.SerchHandler'");
     assert_snapshot!(recorded!(500, "core-schema").root_cause().unwrap(), @r#"[schema.xml] fieldType "text_general": [schema.xml] analyzer/filter "lowcase": A SPI class of type org.apache.lucene.analysis.TokenFilterFactory with name 'lowcase' does not exist. You need to add the corresponding JAR file supporting this ..."#);
     assert_snapshot!(recorded!(500, "core-xml").root_cause().unwrap(), @r#"systemId: solrres:/solrconfig.xml; lineNumber: 506; columnNumber: 5; The element type "query" must be terminated by the matching end-tag "</query>""#);
+}
+
+fn results(succeeded: &[&str], failed: &[&str]) -> Response {
+    let of =
+        |keys: &[&str]| serde_json::Value::from_iter(keys.iter().map(|key| (*key, "Unable to reload core")));
+    let body =
+        serde_json::json!({"responseHeader": {"status": 0}, "success": of(succeeded), "failure": of(failed)});
+    Response::new(200, body.to_string().as_bytes())
+}
+
+#[test]
+fn a_result_is_keyed_by_node_or_by_node_and_replica() {
+    let replicas = [replica("a", "n1", "active"), replica("b", "n1", "active")];
+    let judged =
+        |succeeded: &[&str], failed: &[&str]| judge(&replicas, &results(succeeded, failed), None, false);
+
+    for keys in [
+        &["n1"][..],
+        &["n1/node_of_a", "n1/node_of_b"],
+        &["n1:a", "n1:b"],
+        &["n1#1", "n1#2"],
+    ] {
+        assert_eq!(judged(keys, &[]), "Some(Done) []", "{keys:?}");
+        assert!(
+            judged(&keys[1..], &keys[..1]).starts_with("Some(Refused"),
+            "{keys:?}"
+        );
+    }
+    assert!(judged(&["n1/node_of_a"], &[]).starts_with("Some(NoVerdict"));
+}
+
+#[test]
+fn a_dead_replica_neither_hides_a_refusal_nor_fails_a_commit() {
+    let replicas = [replica(CORE, "n1", "down"), replica("healthy", "n2", "active")];
+
+    // Behind a load balancer, its failure may not have been seen before the write.
+    for was_seen in [true, false] {
+        let judged = |response| judge(&replicas, &response, Some("damaged index"), was_seen);
+        let loaded = judged(results(&["n2"], &[]));
+        assert!(
+            loaded.starts_with("Some(Done)") && loaded.contains(CORE),
+            "{loaded}"
+        );
+        assert!(judged(results(&[], &["n2"])).contains("refused to reload shop on n2"));
+    }
 }

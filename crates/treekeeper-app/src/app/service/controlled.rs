@@ -13,10 +13,12 @@ use treekeeper_core::controller::{Round, Service, Task, Written};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
+use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{OnDrift, Revision};
 use treekeeper_core::operation::{Event, Outcome, Receipt};
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::solr::CatchUp;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};
 use crate::app::deploy::follow_up::{Steps, run_optional};
@@ -211,6 +213,25 @@ impl Service for ClusterService {
             updates,
         }
         .run(owed, cluster, receipt)
+        .await
+    }
+
+    async fn catch_up(
+        &self,
+        session: &Session,
+        skipped: &SkippedReplicas,
+        cluster: &ClusterReading,
+    ) -> CatchUp {
+        let Ok(syncer) = &self.syncer else {
+            return CatchUp::default();
+        };
+        let updates = &Self::unread_updates();
+        Steps {
+            syncer,
+            session,
+            updates,
+        }
+        .catch_up(skipped, cluster)
         .await
     }
 

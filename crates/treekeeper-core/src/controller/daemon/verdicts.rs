@@ -32,7 +32,10 @@ fn needs_watcher(observation: &ClusterObservation) -> bool {
         .ledger
         .known()
         .is_ok_and(|stored| stored.as_ref() == Some(ledger));
-    !is_stored || ledger.is_open() || ledger.due_follow_ups(&observation.follow_ups).is_some()
+    !is_stored
+        || ledger.is_open()
+        || ledger.due_follow_ups(&observation.follow_ups).is_some()
+        || observation.follow_ups.known_skipped().is_some()
 }
 
 /// Returns the verdict on the newest deployment, once its watch and the response to it have ended.

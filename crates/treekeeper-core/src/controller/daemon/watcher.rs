@@ -9,11 +9,15 @@ use crate::controller::connection::Connection;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::{Receiver, Signal};
+use crate::controller::steps::Steps;
 use crate::controller::watch::Watch;
 use crate::report::problem::Problem;
 
 /// The pause after a step that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The interval at which Solr's collections are read while a replica is skipped.
+const SKIPPED_POLL: Duration = Duration::from_secs(10);
 
 /// The task that runs the health checks of one cluster.
 pub(super) struct Watcher<P: Process> {
@@ -82,6 +86,23 @@ impl<P: Process> Watcher<P> {
         if let Some(receipt) = watched.rollback {
             self.process.announce(Notice::RolledBack(receipt)).await;
         }
-        Ok(watched.next)
+
+        let steps = Steps {
+            service: &service,
+            session: link.session(),
+            updates: &P::Service::unread_updates(),
+            cancel,
+        };
+        let Some(receipt) = service
+            .runtime()
+            .unless_cancelled(cancel, steps.retry_skipped())
+            .await?
+        else {
+            return Ok(watched.next);
+        };
+        if !receipt.follow_up.reloaded.is_empty() || !receipt.warnings.is_empty() {
+            self.process.announce(Notice::Retried(Box::new(receipt))).await;
+        }
+        Ok(watched.next.into_iter().chain([SKIPPED_POLL]).min())
     }
 }

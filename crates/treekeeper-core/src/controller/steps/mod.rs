@@ -5,6 +5,7 @@
 //! verdict is stored before the record of its steps is deleted, so no commit passes in between.
 
 mod results;
+mod skipped;
 
 use std::time::Duration;
 
@@ -17,14 +18,15 @@ use crate::model::ClusterVersion;
 use crate::model::cluster::ClusterReading;
 use crate::model::follow_up::{CLAIM_PATH, FollowUps, Owed, Step, StepResult};
 use crate::model::history::Kind;
-use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
+use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 use crate::promotion::Ledger;
 use crate::report::problem::Problem;
 
 pub use results::{commit_of, drop_owed};
 
-/// The pause between two automatic attempts.
+/// The pause after the first attempt, which doubles with each further one.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// How long a command waits for another process that holds the claim.
 const CLAIM_WAIT: Duration = Duration::from_secs(15 * 60);
@@ -49,6 +51,14 @@ impl<S: Service> Steps<'_, S> {
             receipt.follow_up.end = settled.unwrap_or_else(|problem| {
                 FollowUpEnd::Owed(format!("a reload may be owed: {}", problem.message()))
             });
+            if receipt.follow_up.end == FollowUpEnd::Done
+                && let Err(problem) = self.catch_up(receipt).await
+            {
+                receipt.warnings.push(format!(
+                    "cannot reload the skipped replicas: {}",
+                    problem.message()
+                ));
+            }
         }
         if matches!(receipt.outcome, Outcome::Applied) {
             let ran = self.service.run_optional(receipt).await;
@@ -67,8 +77,9 @@ impl<S: Service> Steps<'_, S> {
     /// Fails on NoAuth or a lost session.
     pub async fn retry(&self, stored: &FollowUps) -> Result<Option<Receipt>, Problem> {
         let attempt = stored.known_owed().and_then(|owed| owed.attempt.as_ref());
-        let age = attempt.and_then(|it| Duration::try_from(self.session.time().duration_since(it.at)).ok());
-        if age.is_some_and(|age| age < RETRY_PAUSE) || self.session.stat(CLAIM_PATH).await?.is_some() {
+        if attempt.is_some_and(|it| is_backing_off(it.at, it.count, self.session.time()))
+            || self.session.stat(CLAIM_PATH).await?.is_some()
+        {
             return Ok(None);
         }
         let mut receipt = Receipt::default();
@@ -137,15 +148,12 @@ impl<S: Service> Steps<'_, S> {
     }
 
     async fn run(&self, owed: &Owed, cluster: &ClusterReading, receipt: &mut Receipt) -> Round {
-        let obstacle = match cluster.version() {
-            Ok(ClusterVersion::Stop) => Some("the cluster is stopped"),
-            _ => cluster.state.is_applying().then_some("a sync is incomplete"),
-        };
-        if let Some(why) = obstacle {
+        if let Some(why) = obstacle(cluster) {
             let waiting = |step: &Step| (step.clone(), StepResult::NoVerdict(why.to_owned()));
             return Round {
                 results: owed.steps.iter().map(waiting).collect(),
-                is_fix: false,
+                is_postponed: true,
+                ..Round::default()
             };
         }
         self.service
@@ -160,5 +168,40 @@ fn without_attempt(ledger: &Ledger, stored: &FollowUps, receipt: &Receipt) -> Fo
         (Some(due), _) => FollowUpEnd::Owed(due),
         (None, Some(failed)) if stored.known_owed().is_some() => FollowUpEnd::Refused(failed.sentence()),
         (None, _) => results::end_by_others(stored, receipt),
+    }
+}
+
+/// Returns why no application may be reloaded now.
+fn obstacle(cluster: &ClusterReading) -> Option<&'static str> {
+    match cluster.version() {
+        Ok(ClusterVersion::Stop) => Some("the cluster is stopped"),
+        _ => cluster.state.is_applying().then_some("a sync is incomplete"),
+    }
+}
+
+/// Returns whether it is too early for an automatic attempt, after `count` attempts of which the last ended `at`.
+fn is_backing_off(at: Timestamp, count: u32, now: Timestamp) -> bool {
+    let pause = RETRY_PAUSE.saturating_mul(2_u32.saturating_pow(count.saturating_sub(1)));
+    Duration::try_from(now.duration_since(at)).is_ok_and(|age| age < pause.min(RETRY_PAUSE_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pause_doubles_up_to_five_minutes() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let pause = |count| {
+            (0..1_000)
+                .find(|second| !is_backing_off(at(0), count, at(*second)))
+                .unwrap()
+        };
+
+        assert_eq!([0, 1, 2, 5, 6, u32::MAX].map(pause), [10, 10, 20, 160, 300, 300]);
+        assert!(
+            !is_backing_off(at(100), 1, at(0)),
+            "a clock that was set back delays nothing"
+        );
     }
 }

@@ -30,6 +30,9 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
         log.failures.iter_mut().for_each(|it| it.is_open = false)
     })
     .await?;
+    if stored.known_skipped().is_some() {
+        follow_ups::update_skipped(session, |skipped| skipped.configsets.clear()).await?;
+    }
     let names: Vec<String> = stored
         .known_owed()
         .iter()
@@ -37,6 +40,7 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
         .map(Step::name)
         .collect();
     Ok(match stored.records.len() {
+        0 if stored.known_skipped().is_some() => "Dropped the reloads of the skipped replicas.".to_owned(),
         0 => "No reload was owed.".to_owned(),
         _ if names.is_empty() => "Dropped the owed steps.".to_owned(),
         _ => format!("Dropped {}.", names.join(", ")),
@@ -48,7 +52,12 @@ pub(super) async fn record(
     steps: &Steps<'_, impl Service>,
     (stored, owed): (&FollowUps, &Owed),
     commit: Option<Revision>,
-    Round { results, is_fix }: Round,
+    Round {
+        results,
+        is_fix,
+        replicas,
+        is_postponed,
+    }: Round,
 ) -> Result<FollowUpEnd, Problem> {
     let session = steps.session;
     let worst = results.iter().map(|(_, result)| result).max().cloned();
@@ -71,6 +80,9 @@ pub(super) async fn record(
         }
     };
     log(session, note).await?;
+    if !replicas.skipped.is_empty() || stored.known_skipped().is_some() {
+        follow_ups::update_skipped(session, |skipped| skipped.apply(&replicas)).await?;
+    }
 
     let stays = |result: &StepResult| match result {
         StepResult::NoVerdict(why) => Some(why.clone()),
@@ -84,6 +96,13 @@ pub(super) async fn record(
         steps: left.map(|(step, _)| step.clone()).collect(),
         attempt: mildest.map(|result| Attempt {
             at: session.time(),
+            count: if is_postponed {
+                0
+            } else {
+                owed.attempt
+                    .as_ref()
+                    .map_or(1, |last| last.count.saturating_add(1))
+            },
             reason: stays(result).unwrap_or_default(),
             refused: commit
                 .clone()
@@ -92,12 +111,15 @@ pub(super) async fn record(
         ..owed.clone()
     };
     let left = replace(session, &stored.records, left).await?;
+    // One collection that loads a configset proves its files, whatever is wrong with the others.
+    let is_proven = results.iter().all(|(step, result)| {
+        *result == StepResult::Done || matches!(step, Step::Reload(reload) if !reload.done.is_empty())
+    });
     Ok(match (worst, left.due(None)) {
         (Some(StepResult::Refused(reason)), _) => FollowUpEnd::Refused(failed.unwrap_or(reason)),
         (_, Some(due)) => FollowUpEnd::Owed(due),
-        (Some(StepResult::BrokenBefore(_)), None) => FollowUpEnd::Done,
         (_, None) => {
-            if let Some(commit) = &commit {
+            if let Some(commit) = commit.as_ref().filter(|_| is_proven) {
                 ledger::update(session, |ledger, _| ledger.note_loaded(commit)).await?;
             }
             FollowUpEnd::Done

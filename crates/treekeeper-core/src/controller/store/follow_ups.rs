@@ -1,9 +1,11 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
+use super::records;
 use crate::controller::connection::ClusterClient;
 use crate::exchange::{Kind, Mode, Node, update_own};
 use crate::model::cluster::OWN_PATH;
 use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use crate::model::skipped::{SKIPPED_PATH, SkippedReplicas};
 use crate::model::{Observed, RecordFault};
 use crate::report::problem::Problem;
 
@@ -18,7 +20,8 @@ pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem
             Ok(FollowUps {
                 records: Vec::new(),
                 owed: fault.clone().into(),
-                log: fault.into(),
+                log: fault.clone().into(),
+                skipped: fault.into(),
             })
         }
         read => Ok(read?),
@@ -33,11 +36,12 @@ pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> 
     let (mut stored, mut records) = (FollowUps::absent(), Vec::new());
     for name in session.children(OWN_PATH).await? {
         let path = format!("{OWN_PATH}/{name}");
-        if path != FAILURES_PATH && !path.starts_with(OWED_PREFIX) {
+        if path != FAILURES_PATH && path != SKIPPED_PATH && !path.starts_with(OWED_PREFIX) {
             continue;
         }
         match session.get(&path).await? {
             Some(node) if path == FAILURES_PATH => stored.log = Observed::parse(FAILURES_PATH, &node.data),
+            Some(node) if path == SKIPPED_PATH => stored.skipped = Observed::parse(SKIPPED_PATH, &node.data),
             node => records.extend(node.map(|node| (node.stat.czxid, path, node.data))),
         }
     }
@@ -65,6 +69,25 @@ pub async fn update_failures(
         Ok::<_, Problem>(((), (log != before).then(|| log.to_bytes())))
     });
     Ok(updated.await?.is_some())
+}
+
+/// Updates the record of skipped replicas.
+///
+/// # Errors
+/// Fails on a damaged record, NoAuth, a lost session, or if every attempt conflicts with another client.
+pub async fn update_skipped(
+    session: &impl ClusterClient,
+    change: impl Fn(&mut SkippedReplicas),
+) -> Result<(), Problem> {
+    let updated = update_own(session, SKIPPED_PATH, async |old: Option<Node>| {
+        let before: SkippedReplicas = records::for_update(SKIPPED_PATH, old)?.unwrap_or_default();
+        let mut skipped = before.clone();
+        change(&mut skipped);
+        Ok::<_, Problem>(((), (skipped != before).then(|| skipped.to_bytes())))
+    });
+    updated
+        .await?
+        .ok_or_else(|| Problem::busy("other clients kept changing the record of skipped replicas"))
 }
 
 /// Claims the owed steps until [`CLAIM_PATH`] is deleted or the session ends. Returns whether this session holds the

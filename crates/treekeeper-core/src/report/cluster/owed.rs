@@ -15,6 +15,9 @@ pub struct FollowUpReport {
     pub is_delayed: bool,
     /// The reloads and commands whose last run failed.
     pub failures: Vec<StepFailure>,
+    /// The Solr replicas that have missed a reload and may run older files, as one sentence for each configset.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
 }
 
 impl FollowUpReport {
@@ -29,6 +32,10 @@ impl FollowUpReport {
             is_delayed: owed.is_some() && is_tried,
             owed,
             failures: failures.filter(|it| it.is_open).cloned().collect(),
+            skipped: stored
+                .known_skipped()
+                .map(|skipped| skipped.sentences())
+                .unwrap_or_default(),
         }
     }
 
@@ -42,9 +49,13 @@ impl FollowUpReport {
         self.failures.iter().find(|it| it.is_refusal)
     }
 
-    /// Returns a sentence about the owed steps, and one for each failure; safe to print.
+    /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         let failed = self.failures.iter().map(|it| format!("{it} (at {})", utc(it.at)));
-        self.owed.clone().into_iter().chain(failed)
+        self.owed
+            .clone()
+            .into_iter()
+            .chain(failed)
+            .chain(self.skipped.clone())
     }
 }

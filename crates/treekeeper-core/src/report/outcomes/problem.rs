@@ -8,6 +8,7 @@ use crate::model::RecordFault;
 use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::remedy::Remedy;
+use crate::model::skipped::SKIPPED_PATH;
 use crate::operation::Failure;
 use crate::promotion::LEDGER_PATH;
 use crate::reconciler::HEALS_PATH;
@@ -260,6 +261,9 @@ impl From<&RecordFault> for Problem {
                  every pause, so first commit any hotfix"
             ),
             HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
+            SKIPPED_PATH => {
+                format!("delete {SKIPPED_PATH}, and reload the collections once all replicas are active")
+            }
             FAILURES_PATH => format!("delete {FAILURES_PATH}; the cluster then forgets its failed reloads"),
             path if path.starts_with(OWED_PREFIX) => {
                 "use the release that wrote it, or run `treekeeper sync --drop-reload`".to_owned()

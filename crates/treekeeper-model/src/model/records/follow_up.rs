@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
+use super::skipped::SkippedReplicas;
 use crate::model::{Observed, RecordFault, Revision, ZnodePath, listed, printable};
 
 /// The path prefix of all follow-up znodes.
@@ -84,6 +85,9 @@ pub struct Attempt {
     /// change other files, cannot pass with the refused files.
     #[serde(default)]
     pub refused: Option<Revision>,
+    /// How often the steps have run since the newest operation.
+    #[serde(default)]
+    pub count: u32,
 }
 
 /// The result of one step; every text is safe to print.
@@ -128,6 +132,7 @@ pub struct FollowUps {
     /// The records, merged.
     pub owed: Observed<Option<Owed>>,
     pub log: Observed<FailureLog>,
+    pub skipped: Observed<SkippedReplicas>,
 }
 
 impl Owed {
@@ -251,6 +256,7 @@ impl FollowUps {
             records: Vec::new(),
             owed: Observed::Known(None),
             log: Observed::Known(FailureLog::default()),
+            skipped: Observed::Known(SkippedReplicas::default()),
         }
     }
 
@@ -273,9 +279,21 @@ impl FollowUps {
         self.owed.known().ok()?.as_ref()
     }
 
-    /// Returns the faults of the records and of the log.
+    /// Returns the record of skipped replicas, if it is known to name any.
+    pub fn known_skipped(&self) -> Option<&SkippedReplicas> {
+        self.skipped
+            .known()
+            .ok()
+            .filter(|skipped| !skipped.configsets.is_empty())
+    }
+
+    /// Returns the faults of all these records.
     pub fn faults(&self) -> impl Iterator<Item = &RecordFault> {
-        self.owed.fault().into_iter().chain(self.log.fault())
+        self.owed
+            .fault()
+            .into_iter()
+            .chain(self.log.fault())
+            .chain(self.skipped.fault())
     }
 
     /// Returns a sentence about the pending steps, unless only the refusal of the commit `failed` remains.

@@ -10,3 +10,4 @@ pub mod history;
 pub mod lock_queue;
 pub(super) mod observed;
 pub mod pauses;
+pub mod skipped;

@@ -15,6 +15,7 @@ use treekeeper_core::controller::{
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::{Owed, Step, StepResult};
+use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt};
 use treekeeper_core::plan::TreeDigest;
@@ -416,6 +417,9 @@ impl controller::Service for Service {
         scene.world.count("promotion: reloads");
         let reloads = solr::reload(Some(&*scene.solr), &*scene.solr, &owed.reloads()).await;
         let mut round = Round::of_reloads(reloads, receipt);
+        if self.has_bug(Bug::ReplicaForgotten) {
+            round.replicas.skipped.clear();
+        }
         if self.has_bug(Bug::ReloadForgotten) {
             round
                 .results
@@ -433,6 +437,15 @@ impl controller::Service for Service {
             round.results.push((step.clone(), result));
         }
         round
+    }
+
+    async fn catch_up(&self, _: &Session, skipped: &SkippedReplicas, _: &ClusterReading) -> solr::CatchUp {
+        let scene = self.scene();
+        let result = solr::catch_up(&*scene.solr, &*scene.solr, skipped).await;
+        if !result.reloaded.is_empty() {
+            scene.world.count("solr: caught up");
+        }
+        result
     }
 
     async fn run_optional(&self, _: &mut Receipt) -> Vec<(String, Option<String>)> {

@@ -5,8 +5,9 @@ mod commands;
 use treekeeper_core::controller::Round;
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::follow_up::{Owed, Step};
+use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::operation::Receipt;
-use treekeeper_core::solr;
+use treekeeper_core::solr::{self, CatchUp};
 
 use super::syncer::Syncer;
 use crate::engine::Updates;
@@ -25,13 +26,7 @@ pub struct Steps<'a> {
 impl Steps<'_> {
     /// Runs the reloads and the required commands of a record.
     pub async fn run(&self, owed: &Owed, cluster: &ClusterReading, receipt: &mut Receipt) -> Round {
-        let configsets = LiveConfigsets {
-            session: self.session,
-            secret_names: &self.syncer.policy.secret_names,
-            decrypted: cluster.state.decrypted(),
-            is_in_stage: self.syncer.is_in_stage,
-            progress: self.updates.progress(),
-        };
+        let configsets = self.configsets(cluster);
         let reloads = owed.reloads();
         let reloading = solr::reload(self.syncer.solr.as_ref(), &configsets, &reloads);
         let mut round = Round::of_reloads(self.updates.during(reloading).await, receipt);
@@ -46,5 +41,23 @@ impl Steps<'_> {
             }
         }
         round
+    }
+
+    /// Reloads the skipped replicas that are active again, if Solr is configured.
+    pub async fn catch_up(&self, skipped: &SkippedReplicas, cluster: &ClusterReading) -> CatchUp {
+        match &self.syncer.solr {
+            Some(nodes) => solr::catch_up(nodes, &self.configsets(cluster), skipped).await,
+            None => CatchUp::default(),
+        }
+    }
+
+    fn configsets(&self, cluster: &ClusterReading) -> LiveConfigsets<'_> {
+        LiveConfigsets {
+            session: self.session,
+            secret_names: &self.syncer.policy.secret_names,
+            decrypted: cluster.state.decrypted(),
+            is_in_stage: self.syncer.is_in_stage,
+            progress: self.updates.progress(),
+        }
     }
 }

@@ -7,7 +7,7 @@ use super::unreadable_hosts::{hide, reveal};
 use crate::support::commands::desk::{get, state};
 use crate::support::fleet::Fleet;
 
-const RECORDS: [&str; 9] = [
+const RECORDS: [&str; 10] = [
     "/treekeeper/state",
     "/treekeeper/roots",
     "/hosts/web-1",
@@ -16,6 +16,7 @@ const RECORDS: [&str; 9] = [
     "/treekeeper/promotion",
     "/treekeeper/follow-up-owed-1",
     "/treekeeper/follow-up-failures",
+    "/treekeeper/follow-up-skipped",
     "/treekeeper/heals",
 ];
 

@@ -6,3 +6,4 @@ pub(super) mod health;
 pub(super) mod solr;
 mod solr_files;
 pub(super) mod solr_owed;
+mod solr_skipped;

@@ -1,0 +1,92 @@
+//! A replica that a reload skips is named until it has loaded the files, or is deleted.
+
+use serde_json::{Value, json};
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::solr_mock::{BAD, Shop};
+use crate::support::foreground::Foreground;
+
+const STATE: &str = "/collections/shop/state.json";
+
+/// Gives `shop` a second replica in this state, or removes it.
+fn set_second_replica(shop: &Shop, state: Option<&str>) {
+    let mut stored = shop.scene.session.json(STATE);
+    let replicas = &mut stored["shop"]["shards"]["shard1"]["replicas"];
+    let second =
+        state.map(|state| json!({"core": "shop_2", "node_name": replicas["1"]["node_name"], "state": state}));
+    *replicas = Value::from_iter(
+        [("1", replicas["1"].take())]
+            .into_iter()
+            .chain(second.map(|it| ("2", it))),
+    );
+    shop.scene.session.set(STATE, stored.to_string().as_bytes());
+}
+
+fn is_named(shop: &Shop) -> bool {
+    shop.said("status --exit-code", 0).contains("shop_2")
+}
+
+fn with_skipped_replica() -> Shop {
+    let shop = Shop::new("");
+    set_second_replica(&shop, Some("down"));
+    let commit = shop.commit("second", "<two/>");
+    shop.run("sync").expect(0);
+
+    assert_eq!(shop.verdict(&commit), "passed");
+    assert!(is_named(&shop));
+    shop.node().loaded.clear();
+    shop
+}
+
+#[test]
+fn a_sync_reloads_it_once_it_is_active_and_solr_answers() {
+    let shop = with_skipped_replica();
+    shop.run("sync").expect(0);
+    assert!(is_named(&shop) && shop.loaded().is_empty());
+
+    set_second_replica(&shop, Some("active"));
+    shop.node().outage = Some(503);
+    assert!(shop.said("sync", 0).contains("503"));
+    assert!(is_named(&shop));
+
+    shop.node().outage = None;
+    assert!(shop.said("sync", 0).contains("Reloaded the collection shop."));
+    assert!(!is_named(&shop) && shop.loaded() == "<two/>");
+}
+
+#[test]
+fn the_daemon_reloads_it() {
+    let shop = with_skipped_replica();
+    let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
+    let mut daemon = Foreground::start_with_messages(&shop.scene.treekeeper, &arguments);
+    daemon.line_with("treekeeper serves");
+    set_second_replica(&shop, Some("active"));
+
+    daemon.line_with("Reloaded the collection shop.");
+    wait("the record to end", || !is_named(&shop));
+    assert_eq!(shop.loaded(), "<two/>");
+}
+
+#[test]
+fn the_record_ends_with_the_replica_but_not_with_a_damaged_collection() {
+    let shop = with_skipped_replica();
+    let intact = shop.scene.session.get(STATE);
+    shop.scene.session.set(STATE, b"damaged");
+    shop.run("sync").expect(0);
+    assert!(is_named(&shop));
+
+    shop.scene.session.set(STATE, &intact);
+    set_second_replica(&shop, None);
+    shop.run("sync").expect(0);
+    assert!(!is_named(&shop) && shop.loaded().is_empty());
+}
+
+#[test]
+fn its_commit_is_a_rollback_target_and_an_operator_can_drop_the_record() {
+    let shop = with_skipped_replica();
+    shop.commit("bad", BAD);
+    assert!(shop.said("sync", 9).contains("Rolled back to <second short>"));
+
+    shop.run("sync --drop-reload").expect(0);
+    assert!(!shop.said("status", 0).contains("shop_2"));
+}

@@ -32,6 +32,7 @@ pub struct RepositorySource {
     decrypters: Decrypters,
     mirror: Option<Mirror>,
     asks_mirror_first: bool,
+    is_fetch_optional: bool,
     /// Whether only the remote's tip was read, so that the mirror may lack its objects.
     is_unfetched: bool,
     /// The relation of two commits, the deployed one first, if it is already known.
@@ -52,6 +53,7 @@ impl RepositorySource {
             decrypters: Decrypters::default(),
             mirror: None,
             asks_mirror_first: false,
+            is_fetch_optional: false,
             is_unfetched: false,
             related: None,
             cache: None,
@@ -84,8 +86,7 @@ impl RepositorySource {
     /// Configures the source for read-only use of a previously deployed commit: it tries the mirror first, then the
     /// remote, once and with a short timeout.
     pub fn with_quick_fetch(mut self) -> RepositorySource {
-        self.options.retries = 0;
-        self.options.fetch_max = self.options.fetch_max.min(QUICK_FETCH_TIMEOUT);
+        self.options = quick(self.options);
         self.asks_mirror_first = true;
         self
     }
@@ -96,6 +97,33 @@ impl RepositorySource {
         self
     }
 
+    /// Does without the remote if that fails, and the mirror has the commit that an id or a tag names.
+    pub fn with_optional_fetch(mut self) -> RepositorySource {
+        self.is_fetch_optional = true;
+        self
+    }
+
+    /// Tries one short fetch if the mirror has the named commit, because it may still lack the deployed one.
+    fn fetch_if_possible(&mut self) -> Result<(), Failure> {
+        let name = self.revision.as_deref().unwrap_or_default();
+        // A branch in the mirror can be stale.
+        let is_id = name.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let fixed = if is_id {
+            name.to_owned()
+        } else {
+            format!("refs/tags/{}", name.trim_start_matches("refs/tags/"))
+        };
+
+        let mut mirror = Mirror::open(quick(self.options.clone())).map_err(failure)?;
+        if mirror.resolve(Some(&fixed)).is_ok() {
+            self.asks_mirror_first = true;
+            if let Err(error) = mirror.fetch() {
+                tracing::debug!("using the mirror, since the fetch has failed: {error}");
+            }
+        }
+        Ok(())
+    }
+
     /// Fetches, resolves the revision once, and returns it with the repository's root commit.
     ///
     /// If the branch's tip is already known, only the remote's refs are read; the fetch happens when objects
@@ -104,6 +132,9 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git still fails after the configured retries.
     pub fn fetch(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
+        if std::mem::take(&mut self.is_fetch_optional) {
+            self.fetch_if_possible()?;
+        }
         if let Some(here) = self.cached_commit_and_root(known) {
             return Ok(here);
         }
@@ -453,5 +484,14 @@ impl RepositorySource {
     pub fn read(&mut self, revision: &Revision) -> Result<(Vec<SourceFile>, RepositorySettings), Failure> {
         let limits = self.limits.clone();
         read_files_and_settings(self.mirror_with(revision)?, revision, &limits)
+    }
+}
+
+/// Limits a fetch to one short attempt.
+fn quick(options: GitOptions) -> GitOptions {
+    GitOptions {
+        retries: 0,
+        fetch_max: options.fetch_max.min(QUICK_FETCH_TIMEOUT),
+        ..options
     }
 }

@@ -139,9 +139,15 @@ fn clear(
     }
 
     // No record and no other cluster may keep a failed commit deployed.
-    if let Trigger::AutomaticRollback { failed, undone_syncs } = trigger {
+    if let Trigger::AutomaticRollback {
+        failed,
+        undone_syncs,
+        overwritten,
+    } = trigger
+    {
         clearance.gates.undoes = Some(failed.clone());
         clearance.gates.undone_syncs.clone_from(undone_syncs);
+        clearance.gates.overwritten.clone_from(overwritten);
         return Ok((clearance, writes));
     }
 

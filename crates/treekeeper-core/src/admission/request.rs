@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::model::backup::OriginalZnode;
 use crate::model::{Intent, OnDrift, Revision, SyncGrants, ZnodePath};
 use crate::operation::Mode;
 use crate::plan::saved::SavedPlan;
@@ -65,6 +66,8 @@ pub enum Trigger {
         failed: Revision,
         /// See [`crate::gate::Admission::undone_syncs`].
         undone_syncs: Vec<RangeInclusive<i64>>,
+        /// See [`crate::gate::Admission::overwritten`].
+        overwritten: Vec<OriginalZnode>,
     },
 }
 

@@ -149,6 +149,7 @@ fn asked(row: &str, evidence: &Evidence) -> (SyncRequest, Trigger) {
     let undoing = Trigger::AutomaticRollback {
         failed: commit('1'),
         undone_syncs: Vec::new(),
+        overwritten: Vec::new(),
     };
     let (mode, named, trigger) = match row {
         "`sync`" | "`sync --force`" => (Mode::Apply, None, Trigger::Command),

@@ -55,6 +55,8 @@ pub async fn run<S: Service>(
     let (revision, warnings) = resolve(&body.target, run.link.session()).await?;
     let request = SyncRequest {
         reviewed: body.commit.clone(),
+        // A daemon keeps its mirror current, and its own fetch may be hanging.
+        is_fetched: trigger.is_served() && revision.bytes().all(|byte| byte.is_ascii_hexdigit()),
         ..sync_request(Intent::Rollback, Some(revision), &body.overrides())?
     };
 

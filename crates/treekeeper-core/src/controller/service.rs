@@ -79,6 +79,9 @@ pub trait Service: Clone {
         id: &str,
         run: &mut Run<'_, Self>,
     ) -> Result<(Conclusion, Option<Receipt>), Problem>;
+    /// Reads all znodes of a backup.
+    async fn read_backup(&self, session: &Session<Self>, number: u64) -> Result<Restore, Problem>;
+
     /// Raises ALL STOP.
     async fn stop(
         &self,

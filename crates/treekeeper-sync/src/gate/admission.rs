@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use super::{Relation, Target};
+use crate::model::backup::OriginalZnode;
 use crate::model::cluster::ClusterReading;
 use crate::model::remedy::LiftBlocker;
 use crate::model::{ClusterVersion, Intent, Revision};
@@ -19,6 +20,8 @@ pub struct Admission {
     /// The times of the syncs that the rollback undoes, in milliseconds by the server's clock: it removes the roots
     /// created then.
     pub undone_syncs: Vec<RangeInclusive<i64>>,
+    /// The znodes as they were before those syncs overwrote them, from their backups.
+    pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
     /// Why every new commit is refused, with the remedy.

@@ -107,11 +107,7 @@ impl Operation {
             let wanted = failed.tree.find(&live.path(id));
             wanted.is_some_and(|wanted| failed.tree.content(wanted).data == live.content(id).data)
         };
-        let is_undone = |top| {
-            let node = live.content(top);
-            let is_created = node.czxid == node.mzxid && syncs.iter().any(|it| it.contains(&node.mtime_ms));
-            is_created && live.walk_from(top).all(is_as_written)
-        };
+        let is_undone = |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(is_as_written);
         let mut roots = self.possible_orphans();
         roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));
         roots
@@ -135,6 +131,7 @@ impl Operation {
             .flat_map(|it| self.uncompared(it))
             .collect();
         self.settle_drift(&mut plan, &live);
+        self.put_back_adopted(&mut plan, &live);
         self.receipt.repository_on_drift = self.repository_on_drift();
         self.search_between(plan, live)
     }

@@ -7,6 +7,7 @@
 
 mod acl_phase;
 mod acls;
+mod adopted;
 mod answer;
 mod apply;
 mod backup;
@@ -59,7 +60,7 @@ use crate::gate::Target;
 use crate::layer::Rules;
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
-use crate::model::{DataVersion, DesiredTree, Redaction, Revision, SyncGrants, ZnodePath};
+use crate::model::{DataVersion, DesiredTree, Intent, Redaction, Revision, SyncGrants, ZnodePath};
 use crate::plan::{Counts, DiffCache, Plan, TreeDigest};
 
 pub use acl_phase::ACL_GROUP_MAX;
@@ -461,6 +462,7 @@ impl Operation {
         self.report_unsaved();
         self.receipt.secrets = self.context.secrets.clone();
         self.receipt.is_restore = self.restored().is_some();
+        self.receipt.is_rollback = self.options.policy.intent == Intent::Rollback;
         self.receipt.follow_up.sync_id =
             (self.options.mode == Mode::Apply && self.is_followed_up()).then(|| self.context.sync_id.clone());
         self.receipt.plan = self.plan.take().as_ref().map(Plan::concealed);

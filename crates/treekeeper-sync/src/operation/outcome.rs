@@ -161,6 +161,7 @@ pub struct Receipt {
     pub secrets: crate::model::secret::SecretNames,
     /// Whether the operation restored a backup.
     pub is_restore: bool,
+    pub is_rollback: bool,
     /// The commit, once it was resolved.
     pub revision: Option<Revision>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.

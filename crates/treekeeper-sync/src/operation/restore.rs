@@ -23,10 +23,10 @@ impl Operation {
         }
     }
 
-    /// Returns the saved ACLs of the znodes that a restore writes.
+    /// Returns the saved ACLs of the znodes that a restore or an automatic rollback puts back.
     pub(super) fn restored_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
         let Some(restore) = self.restored() else {
-            return BTreeMap::new();
+            return self.adopted_acls(plan);
         };
         let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
         let originals = restore.znodes.iter().chain(&restore.parents).filter(|it| {

@@ -31,6 +31,8 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         },
         Some(if clearance.is_fetched {
             source.mirror_first()
+        } else if request.intent == Intent::Rollback {
+            source.with_optional_fetch()
         } else {
             source
         }),

@@ -15,7 +15,7 @@ use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
 use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{OnDrift, Revision};
-use treekeeper_core::operation::{Event, Outcome, Receipt};
+use treekeeper_core::operation::{Event, Outcome, Receipt, Restore};
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::solr::CatchUp;
@@ -135,6 +135,10 @@ impl Service for ClusterService {
             Detail::Operation(receipt, _) => (performed.conclusion, Some(*receipt)),
             Detail::Reply(_) => (performed.conclusion, None),
         })
+    }
+
+    async fn read_backup(&self, session: &Session, number: u64) -> Result<Restore, Problem> {
+        restore::originals(session, number, &[]).await
     }
 
     async fn stop(&self, link: &mut Connection, reason: String, cancel: &CancellationToken) -> Ending {

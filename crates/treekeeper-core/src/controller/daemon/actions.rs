@@ -4,6 +4,7 @@ use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
 use crate::action::{Action, ActionRequest, HealBody, SyncBody};
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::deploy::check_deployed;
+use crate::controller::rollback;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
@@ -195,10 +196,15 @@ pub async fn queue<C: ClusterClient>(
     } else {
         action_name(id)
     };
-    let stored = Identified {
+    let mut stored = Identified {
         id: id.to_owned(),
         request: Box::new(request.clone()),
     };
+    // A number of deployments would mean another commit after a sync that runs first.
+    if let Action::Rollback(body) = &mut stored.request.action {
+        (body.target, _) = rollback::resolve(&body.target, session).await?;
+    }
+
     let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
     match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
         Ok(false) if is_abort => Ok(Some(Conclusion::done(

@@ -77,7 +77,8 @@ impl<S: Service> Steps<'_, S> {
     /// Fails on NoAuth or a lost session.
     pub async fn retry(&self, stored: &FollowUps) -> Result<Option<Receipt>, Problem> {
         let attempt = stored.known_owed().and_then(|owed| owed.attempt.as_ref());
-        if attempt.is_some_and(|it| is_backing_off(it.at, it.count, self.session.time()))
+        if attempt
+            .is_some_and(|it| it.is_last_automatic() || is_backing_off(it.at, it.count, self.session.time()))
             || self.session.stat(CLAIM_PATH).await?.is_some()
         {
             return Ok(None);

@@ -61,7 +61,9 @@ pub(super) async fn record(
 ) -> Result<FollowUpEnd, Problem> {
     let session = steps.session;
     let worst = results.iter().map(|(_, result)| result).max().cloned();
-    let failed = match (commit.as_ref().filter(|_| owed.deploys), &worst) {
+    // After a rollback, a refusal means that the application still runs the bad commit, so the step stays owed.
+    let is_retried = owed.kind == Kind::Rollback && matches!(worst, Some(StepResult::Refused(_)));
+    let failed = match (commit.as_ref().filter(|_| owed.deploys && !is_retried), &worst) {
         (Some(commit), Some(StepResult::Refused(reason))) => refuse(steps, owed, commit, reason).await?,
         (Some(commit), _) if is_fix => {
             ledger::update(session, |ledger, _| ledger.note_fix(commit)).await?;
@@ -86,7 +88,7 @@ pub(super) async fn record(
 
     let stays = |result: &StepResult| match result {
         StepResult::NoVerdict(why) => Some(why.clone()),
-        StepResult::Refused(why) => failed.as_ref().map(|_| why.clone()),
+        StepResult::Refused(why) => (failed.is_some() || is_retried).then(|| why.clone()),
         StepResult::Done | StepResult::BrokenBefore(_) => None,
     };
     let left = results.iter().filter(|(_, result)| stays(result).is_some());
@@ -106,7 +108,12 @@ pub(super) async fn record(
             reason: stays(result).unwrap_or_default(),
             refused: commit
                 .clone()
-                .filter(|_| matches!(result, StepResult::Refused(_))),
+                .filter(|_| !is_retried && matches!(result, StepResult::Refused(_))),
+            refusals: owed
+                .attempt
+                .as_ref()
+                .map_or(0, |last| last.refusals)
+                .saturating_add(is_retried.into()),
         }),
         ..owed.clone()
     };

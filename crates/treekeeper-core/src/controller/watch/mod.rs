@@ -4,6 +4,7 @@
 //! All progress is in the cluster's ledger, so any number of processes can watch the same deployment.
 
 mod response;
+mod undone;
 
 use std::time::Duration;
 

@@ -1,17 +1,16 @@
 //! The response to a failed deployment: an automatic rollback, or a stop.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::admission::{SyncRequest, Trigger};
 use crate::controller::admit::admit;
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::operate::{Backlog, operate};
+use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::audit;
 use crate::intervention::Ending;
-use crate::model::history::HistoryRecord;
 use crate::model::{Intent, Revision};
 use crate::operation::{Outcome, Receipt};
 use crate::promotion::{OnFailure, Verdict};
@@ -20,6 +19,7 @@ use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
 use crate::report::{Command, ending};
 
+use super::undone::Undone;
 use super::{Watch, WatchState};
 
 /// The most attempts at a rollback that fails for a reason other than a gate. After that, the cluster is stopped.
@@ -42,6 +42,15 @@ impl<S: Service> Watch<'_, S> {
         } else {
             self.rules.on_failure
         };
+        if on_failure == OnFailure::Rollback
+            && last_good.is_none()
+            && failed.refusal().is_some()
+            && let Some(number) = Box::pin(self.restore_first_sync(link, failed)).await
+        {
+            let why = format!("it is the first commit, so backup {number} was restored instead");
+            return self.stop(link, failed, Some(&why)).await;
+        }
+
         let target = match (on_failure, last_good) {
             (OnFailure::Rollback, _) if begun >= ROLLBACKS_MAX => Err(Some("every attempt was interrupted")),
             (OnFailure::Rollback, None) if is_default => Err(Some("no earlier commit is known to work")),
@@ -90,10 +99,11 @@ impl<S: Service> Watch<'_, S> {
             lock_wait_min: LOCK_WAIT,
             ..SyncRequest::default()
         };
-        let attempt = async |undone_syncs| {
+        let attempt = async |undone_syncs, overwritten| {
             let trigger = Trigger::AutomaticRollback {
                 failed: failed.commit.clone(),
                 undone_syncs,
+                overwritten,
             };
             Box::pin(self.sync(&request, &trigger))
                 .await
@@ -103,15 +113,60 @@ impl<S: Service> Watch<'_, S> {
                 })
         };
 
-        let undone_syncs = syncs_since(session, target).await;
-        let removes_roots = !undone_syncs.is_empty();
-        let receipt = attempt(undone_syncs).await;
+        let Undone {
+            syncs,
+            overwritten,
+            mut warnings,
+        } = match Undone::read(self.service, session, target).await {
+            Ok(undone) => undone,
+            Err(problem) => {
+                return Receipt {
+                    outcome: Outcome::Failed(problem.into()),
+                    ..Receipt::default()
+                };
+            }
+        };
 
-        // A failure to remove new roots must never prevent the rest of the rollback.
-        if removes_roots && matches!(receipt.outcome, Outcome::Refused(_)) {
-            return attempt(Vec::new()).await;
+        // A refusal to remove new roots, or to put adopted znodes back, must never prevent the rest of the rollback.
+        let is_refused = |receipt: &Receipt| matches!(receipt.outcome, Outcome::Refused(_));
+        let mut receipt = attempt(syncs.clone(), overwritten.clone()).await;
+        if is_refused(&receipt) && !syncs.is_empty() {
+            receipt = attempt(Vec::new(), overwritten.clone()).await;
         }
+        if is_refused(&receipt) && !overwritten.is_empty() {
+            warnings
+                .push("a gate has refused to put back the znodes in the failed commit's backup".to_owned());
+            receipt = attempt(Vec::new(), Vec::new()).await;
+        }
+        receipt.warnings.extend(warnings);
         receipt
+    }
+
+    /// Restores the backup of the failed commit if no other one was ever deployed, and returns its number.
+    async fn restore_first_sync(&self, link: &mut S::Connection, failed: &Verdict) -> Option<u64> {
+        let history = link.session().history().await.ok()?;
+        let mut deployments = history
+            .iter()
+            .filter(|it| it.entry.as_ref().map_or(true, |entry| entry.kind.is_deployment()));
+        let (Some(first), None) = (deployments.next(), deployments.next()) else {
+            return None;
+        };
+        let backup = self
+            .service
+            .read_backup(link.session(), first.number)
+            .await
+            .ok()?;
+
+        let mut run = Run {
+            link,
+            updates: &S::unread_updates(),
+            cancel: self.cancel,
+        };
+        let (receipt, _) = restore::run(self.service, backup, &mut run).await.ok()?;
+        let ended = Conclusion::of_receipt(&receipt, Command::Edit, "Restored");
+        self.audit(link.session(), failed, ("restore", "automatic restore"), &ended)
+            .await;
+        receipt.outcome.is_success().then_some(first.number)
     }
 
     /// Runs a rollback on a session of its own.
@@ -182,23 +237,4 @@ impl<S: Service> Watch<'_, S> {
         )
         .await;
     }
-}
-
-/// Returns the time range of each deployment after `target`, in milliseconds; empty if the history lacks the times.
-async fn syncs_since(session: &impl ClusterClient, target: &Revision) -> Vec<RangeInclusive<i64>> {
-    let history = session.history().await.unwrap_or_default();
-    let time = |recorded: &HistoryRecord| {
-        let entry = recorded
-            .entry
-            .as_ref()
-            .ok()
-            .filter(|it| it.commit != target.as_str() && it.locked_ms > 0)?;
-        Some(entry.locked_ms..=recorded.created_ms)
-    };
-    let mut syncs: Vec<_> = history.iter().rev().map_while(time).collect();
-    if let Some(last) = syncs.first_mut() {
-        // A heal creates its znodes again.
-        *last = *last.start()..=i64::MAX;
-    }
-    syncs
 }

@@ -59,6 +59,11 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
     }
     lines.extend(match (end, &receipt.outcome) {
         (FollowUpEnd::Owed(_), _) => Some(Line::Hint(OWED_HINT.to_owned())),
+        (FollowUpEnd::Refused(_), _) if receipt.is_rollback => Some(Line::Hint(
+            "the application has not loaded the earlier files: the daemon retries, and so does a repeated \
+             rollback to the same commit id"
+                .to_owned(),
+        )),
         (FollowUpEnd::Refused(_), Outcome::InSync) => Some(Line::Hint(
             "push a fix, or try this commit again with `treekeeper sync --force`".to_owned(),
         )),

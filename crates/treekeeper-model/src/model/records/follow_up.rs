@@ -29,6 +29,8 @@ const PATHS_BYTES_MAX: usize = 64 << 10;
 const SYNC_IDS_MAX: usize = 8;
 /// The maximum number of failures, which equals the length of the history.
 const FAILURES_MAX: usize = 100;
+/// How often the steps of a rollback are refused before the daemon stops retrying them.
+const REFUSALS_MAX: u32 = 6;
 /// The maximum number of steps that a message names.
 const NAMED_MAX: usize = 3;
 
@@ -88,6 +90,9 @@ pub struct Attempt {
     /// How often the steps have run since the newest operation.
     #[serde(default)]
     pub count: u32,
+    /// How many of these runs were refused after a rollback.
+    #[serde(default)]
+    pub refusals: u32,
 }
 
 /// The result of one step; every text is safe to print.
@@ -178,6 +183,13 @@ impl Owed {
     /// Returns the refused commit, if every remaining step was refused.
     pub fn refused(&self) -> Option<&Revision> {
         self.attempt.as_ref()?.refused.as_ref()
+    }
+}
+
+impl Attempt {
+    /// Returns whether only an operator's command runs the steps again.
+    pub fn is_last_automatic(&self) -> bool {
+        self.refusals >= REFUSALS_MAX
     }
 }
 
@@ -311,10 +323,14 @@ impl FollowUps {
         }
         let names: Vec<String> = owed.steps.iter().map(Step::name).collect();
         let verb = if names.len() == 1 { "is" } else { "are" };
-        let why = owed
-            .attempt
-            .as_ref()
-            .map(|it| format!(": {}", printable(&it.reason)));
+        let why = owed.attempt.as_ref().map(|it| {
+            let end = if it.is_last_automatic() {
+                "; automatic retries have ended, so repeat the rollback"
+            } else {
+                ""
+            };
+            format!(": {}{end}", printable(&it.reason))
+        });
         Some(format!(
             "{} {verb} owed{}",
             listed(&names, NAMED_MAX),

@@ -17,7 +17,7 @@ use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::{Owed, Step, StepResult};
 use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
-use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt};
+use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
 use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::promotion::{Facts, Member, short_digest};
 use treekeeper_core::report::conclusion::Conclusion;
@@ -305,8 +305,7 @@ impl controller::Service for Service {
                 "daemon: queued rollbacks",
             ),
             Action::Restore(body) => {
-                let saved = backups::read(run.link.session(), body.number).await;
-                let saved = saved.ok_or_else(|| Problem::absent("the backup cannot be read"))?;
+                let saved = self.read_backup(run.link.session(), body.number).await?;
                 (
                     restore::run(service, saved, run).await?.0,
                     "daemon: queued restores",
@@ -321,6 +320,12 @@ impl controller::Service for Service {
             Conclusion::of_receipt(&receipt, report::Command::Sync, "Synced"),
             Some(receipt),
         ))
+    }
+
+    async fn read_backup(&self, session: &Session, number: u64) -> Result<Restore, Problem> {
+        backups::read(session, number)
+            .await
+            .ok_or_else(|| Problem::absent("the backup cannot be read"))
     }
 
     async fn stop(&self, _: &mut Connection, reason: String, _: &Token) -> Ending {

@@ -1,0 +1,157 @@
+//! The part of an automatic rollback that git cannot provide: the znodes that existed before the failed commit began to
+//! manage them.
+//!
+//! The target does not define them, so its plan would leave the failed data in place, or delete the znodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+use std::mem::take;
+
+use super::{Operation, Restore, restore};
+use crate::model::acl::Acl;
+use crate::model::backup::OriginalZnode;
+use crate::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
+use crate::plan::{Change, Plan};
+use crate::solr::layout::CONFIG_FILE;
+
+impl Operation {
+    /// Changes the plan of an automatic rollback so that it returns adopted znodes to their earlier state.
+    pub(super) fn put_back_adopted(&self, plan: &mut Plan, live: &LiveTree) {
+        let Some((target, failed)) = self.undone_trees() else {
+            return;
+        };
+        let is_as_written = |id: NodeId| {
+            let wanted = failed.tree.find(&live.path(id));
+            wanted.is_some_and(|wanted| failed.tree.content(wanted).data == live.content(id).data)
+        };
+        let is_added = |id: NodeId| self.is_created_by_undone(live, id) && is_as_written(id);
+        let mut originals = self.adopted_originals();
+
+        // Solr may use an adopted configset, so it stays, and loses only the files that the failed commit added.
+        let configs = live
+            .walk()
+            .filter(|id| live.name(*id) == CONFIG_FILE && !self.is_created_by_undone(live, *id));
+        let configsets = configs
+            .map(|id| live.parent(id))
+            .filter(|id| is_adopted(&live.path(*id), target, failed));
+        let files: Vec<NodeId> = configsets
+            .flat_map(|configset| live.walk_from(configset))
+            .collect();
+        let (added, older): (Vec<NodeId>, Vec<NodeId>) = files
+            .into_iter()
+            .partition(|id| live.walk_from(*id).all(is_added));
+        let mut staying: BTreeSet<ZnodePath> = older.into_iter().map(|id| live.path(id)).collect();
+        if self.on_drift().keeps() {
+            staying.extend(originals.iter().map(|original| original.path.clone()));
+        }
+        let discounted = take(&mut plan.kept_drift);
+        plan.keep_drift(|path| staying.contains(path));
+        plan.discount_kept_drift(target);
+        plan.kept_drift.extend(discounted);
+        sort(&mut plan.kept_drift);
+
+        // A znode that another client has written since then is not ours to overwrite.
+        let deleted: BTreeSet<ZnodePath> = plan
+            .parts()
+            .2
+            .iter()
+            .map(|change| change.path().clone())
+            .collect();
+        originals.retain(|original| {
+            live.find(&original.path)
+                .map_or(original.is_deleted, is_as_written)
+                && !lineage(&original.path).any(|path| deleted.contains(&path))
+        });
+        let saved = Restore {
+            number: 0,
+            znodes: originals,
+            parents: Vec::new(),
+        };
+        let restoring = restore::plan(&saved, live).unwrap_or_default();
+        plan.changes.extend(restoring.changes);
+        plan.parents.extend(restoring.parents);
+
+        for id in added {
+            let node = live.content(id);
+            plan.changes.push(Change::Delete {
+                path: live.path(id),
+                version: node.version,
+                czxid: node.czxid,
+            });
+        }
+        sort(&mut plan.changes);
+    }
+
+    /// Returns the saved ACLs of the adopted znodes that a plan creates again.
+    pub(super) fn adopted_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
+        let originals = self.adopted_originals().into_iter();
+        let is_created = |original: &OriginalZnode| {
+            plan.parts()
+                .0
+                .iter()
+                .any(|change| *change.path() == original.path)
+        };
+        originals
+            .filter(is_created)
+            .map(|original| (original.path, original.acl))
+            .collect()
+    }
+
+    /// Returns the trees of the target and of the failed commit, if this is an automatic rollback.
+    fn undone_trees(&self) -> Option<(&DesiredTree, &DesiredTree)> {
+        let failed = self
+            .tree_of(self.options.admission.undoes.as_ref()?)
+            .or(self.deployed_tree())?;
+        Some((self.files.desired.as_ref()?, failed))
+    }
+
+    fn adopted_originals(&self) -> Vec<OriginalZnode> {
+        let Some((target, failed)) = self.undone_trees() else {
+            return Vec::new();
+        };
+        let overwritten = self.options.admission.overwritten.iter();
+        overwritten
+            .filter(|original| is_adopted(&original.path, target, failed))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns whether an undone sync has created a znode, and nothing has written it since.
+    pub(super) fn is_created_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
+        let node = live.content(id);
+        node.czxid == node.mzxid
+            && self
+                .options
+                .admission
+                .undone_syncs
+                .iter()
+                .any(|times| times.contains(&node.mtime_ms))
+    }
+}
+
+/// Returns whether a znode is in a subtree that the failed commit defines and the target does not.
+fn is_adopted(path: &ZnodePath, target: &DesiredTree, failed: &DesiredTree) -> bool {
+    let top = lineage(path)
+        .take_while(|path| target.tree.find(path).is_none())
+        .last();
+    top.is_some_and(|top| failed.tree.find(&top).is_some())
+}
+
+/// Returns a znode and its ancestors.
+fn lineage(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
+    successors(Some(path.clone()), ZnodePath::parent)
+}
+
+/// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
+fn sort(changes: &mut Vec<Change>) {
+    let rank = |change: &Change| match change {
+        Change::Create { .. } => 0,
+        Change::Set { .. } => 1,
+        Change::Delete { .. } => 2,
+    };
+    changes.sort_by(|one, other| match (one, other) {
+        (Change::Delete { .. }, Change::Delete { .. }) => other.path().cmp(one.path()),
+        _ => (rank(one), one.path()).cmp(&(rank(other), other.path())),
+    });
+    changes.dedup_by(|one, other| one.path() == other.path());
+}

@@ -41,6 +41,8 @@ pub enum Command {
     Pause,
     /// Lifts a pin.
     Unpin,
+    /// Writes a pin again that a restore of the servers has lost, if the state is still older than `generation`.
+    Repin { pin: Pin, generation: u64 },
     /// Raises ALL STOP because a version failed on a host, unless `/hosts` names another version by now.
     StopFailed {
         version: Value,
@@ -53,7 +55,7 @@ pub enum Command {
 impl Command {
     fn doubt(&self) -> UnknownOutcome {
         match self {
-            Command::Unpin => UnknownOutcome::Pin,
+            Command::Unpin | Command::Repin { .. } => UnknownOutcome::Pin,
             _ => UnknownOutcome::Version,
         }
     }
@@ -105,6 +107,8 @@ pub enum Ending {
         /// The version that was replaced, where no state keeps it.
         unkept: Option<ClusterVersion>,
     },
+    /// The cluster has the pin that it had lost, or a newer state.
+    Repinned,
     /// A version was put back.
     Resumed {
         version: ClusterVersion,
@@ -316,6 +320,7 @@ impl Intervention {
     /// Returns whether the cluster shows the effect of the sent transaction.
     fn is_done(&self, cluster: &ClusterReading) -> bool {
         match (&self.command, &self.sent) {
+            (Command::Repin { pin, .. }, _) => cluster.pin() == Some(pin),
             (Command::Unpin, _) => cluster.pin().is_none(),
             (Command::Stop { .. } | Command::StopFailed { .. }, _) => {
                 decide::is_stopped_by(cluster, &self.by, self.at)

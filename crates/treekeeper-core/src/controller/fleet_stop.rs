@@ -11,7 +11,7 @@ use super::service::{Cancel, Service};
 use super::store::{pauses, records};
 use crate::action::{Action, ActionRequest};
 use crate::admission::StopResult;
-use crate::intervention::Ending;
+use crate::intervention::{Command, Ending};
 use crate::model::fleet_stop::FleetStop;
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
@@ -61,7 +61,10 @@ pub(super) async fn apply<S: Service>(
         .reason
         .clone()
         .unwrap_or("requested for several clusters at once".to_owned());
-    let ending = service.acting(&request, None).stop(link, reason, cancel).await;
+    let ending = service
+        .acting(&request, None)
+        .intervene(link, Command::Stop { reason: Some(reason) }, cancel)
+        .await;
     if !matches!(ending, Ending::Stopped { .. }) {
         let why = Conclusion::of_intervention(&ending, &[]).result;
         return Err(Problem::error(format!(

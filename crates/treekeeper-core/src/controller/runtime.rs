@@ -10,6 +10,9 @@ use crate::report::problem::Problem;
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);
 
+/// How much later than its child a process may get a signal that is sent to both.
+const SIGNAL_LAG: Duration = Duration::from_millis(250);
+
 /// The runtime of a real process, or of one in the simulator.
 ///
 /// The provided methods box the work that they wrap, since each layer of wrapping would otherwise double its size.
@@ -75,6 +78,13 @@ pub trait Runtime: Clone {
             };
             first(async { Some(work.await) }, ended).await
         }
+    }
+
+    /// Returns whether the token is cancelled within a moment. A command that has just failed then has no verdict,
+    /// because a service manager may have signalled it too.
+    async fn is_shutting_down(&self, token: &Self::Cancel) -> bool {
+        self.until_cancelled(token, self.sleep(SIGNAL_LAG)).await;
+        self.is_cancelled(token)
     }
 
     /// Awaits a write, for at most [`CANCEL_GRACE`] after the token is cancelled. Its outcome is then unknown.

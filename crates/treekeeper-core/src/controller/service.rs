@@ -82,11 +82,11 @@ pub trait Service: Clone {
     /// Reads all znodes of a backup.
     async fn read_backup(&self, session: &Session<Self>, number: u64) -> Result<Restore, Problem>;
 
-    /// Raises ALL STOP.
-    async fn stop(
+    /// Raises ALL STOP, or writes a lost pin again.
+    async fn intervene(
         &self,
         link: &mut Self::Connection,
-        reason: String,
+        command: intervention::Command,
         cancel: &Cancel<Self>,
     ) -> intervention::Ending;
 

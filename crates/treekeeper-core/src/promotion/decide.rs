@@ -39,7 +39,7 @@ pub struct SyncTarget {
 
 /// Evaluates the gates of one stage at one moment.
 pub(super) struct StageEvaluator<'a> {
-    facts: &'a Facts,
+    pub(super) facts: &'a Facts,
     index: usize,
     stage: &'a Stage,
     now: Timestamp,

@@ -99,6 +99,19 @@ impl Facts {
             .or_else(inherited)
     }
 
+    /// Returns the warning for the clusters of a stage that have a failed or rejected commit.
+    pub fn rejection_warning(&self, stage: usize, commit: &Revision) -> Option<String> {
+        // A rollback in one cluster is no warning, and must not hide an operator's rejection.
+        let stored = self
+            .members_of(stage)
+            .flat_map(Member::own_rejections)
+            .filter(|it| it.commit == *commit);
+        self.rejection(stage, commit)
+            .into_iter()
+            .chain(stored.cloned())
+            .find_map(|it| it.rejection_warning())
+    }
+
     /// Returns the commits whose rejection by a stage also rejects all older commits. This excludes commits that only
     /// inherit a failure, and commits that an operator has withdrawn.
     pub(super) fn rejected(&self, stage: usize) -> impl Iterator<Item = &Revision> {

@@ -36,6 +36,11 @@ impl StageView<'_> {
         self.judge.rejection(commit)
     }
 
+    /// Returns the warning for a cluster of the stage that has a commit, if that has failed or was rejected.
+    pub fn rejection_warning(&self, commit: &Revision) -> Option<String> {
+        self.judge.facts.rejection_warning(self.index, commit)
+    }
+
     /// Returns why a cluster of the stage does not deploy a commit that it lacks; `None` if that sync is due.
     pub fn wait(&self, member: &Member, commit: &Revision) -> Option<Wait> {
         match self

@@ -72,6 +72,7 @@ pub async fn act(scene: &Rc<Scene>, who: Who, wanted: Command, is_faulty: bool) 
         Ending::Stopped { already: true, .. } => "operator: stop again",
         Ending::Paused => "operator: pause",
         Ending::Resumed { .. } | Ending::Held { .. } => "operator: resume",
+        Ending::Repinned => "daemon: pinned again",
         Ending::Unpinned { .. } => "operator: unpin",
         Ending::Refused(_) => "operator: refused",
         Ending::Failed(_) => "operator: failed",

@@ -1,6 +1,7 @@
 //! State that a cluster's daemons share through ZooKeeper: leader election, queued requests and the heal history.
 
 use jiff::Timestamp;
+use serde_json::{Value, json};
 
 use super::own_node::{create_below_own, create_own};
 use super::{Client, Mode};
@@ -25,13 +26,22 @@ pub struct Elected {
     pub role: Role,
     /// The leader's name, safe to print.
     pub leader: Option<String>,
+    /// Since when and why the leader cannot fetch, if this daemon is a standby; safe to print.
+    pub git_failure: Option<(String, String)>,
     /// When the leader's candidate was created, in milliseconds since 1970 by the server's clock.
     since_ms: i64,
 }
 
 impl Replica {
     /// Takes part in the election; `data` identifies this daemon. The candidate is created if this session has none.
-    pub async fn elect<C: Client>(&mut self, client: &C, data: &[u8]) -> Result<Elected, C::Error> {
+    ///
+    /// The leader keeps `git_failure`, the start and the reason of its failing fetches, in its candidate.
+    pub async fn elect<C: Client>(
+        &mut self,
+        client: &C,
+        data: &[u8],
+        git_failure: Option<&(String, String)>,
+    ) -> Result<Elected, C::Error> {
         if self.candidate.replace(client.id()) != Some(client.id()) {
             // Another daemon may have led meanwhile, also if the session was replaced within an operation.
             self.heals = None;
@@ -47,14 +57,38 @@ impl Replica {
         if role == Role::Standby {
             self.heals = None;
         }
-        let leader = match election::first(&names) {
-            Some(first) => client.get(&format!("{LEADER_PATH}/{first}")).await?,
+        let path = election::first(&names).map(|first| format!("{LEADER_PATH}/{first}"));
+        let leader = match &path {
+            Some(path) => client.get(path).await?,
             None => None,
         };
+
+        let stored = leader
+            .as_ref()
+            .and_then(|leader| serde_json::from_slice(&leader.data).ok());
+        let mut stored: serde_json::Map<String, Value> = stored.unwrap_or_default();
+        let reported: Option<(String, String)> = stored
+            .remove("git_failure")
+            .and_then(|it| serde_json::from_value(it).ok());
+        if let Some(path) = path.filter(|_| role == Role::Leader && reported.as_ref() != git_failure) {
+            stored.extend(git_failure.map(|failure| ("git_failure".to_owned(), json!(failure))));
+            // A denial must not cost the leadership.
+            if let Err(error) = client
+                .set(&path, json!(stored).to_string().as_bytes(), DataVersion::ANY)
+                .await
+                && !C::is_denied(&error)
+            {
+                return Err(error);
+            }
+        }
+
         let since_ms = leader.as_ref().map_or(0, |leader| leader.stat.ctime_ms);
         let leader = leader.and_then(|leader| CandidateOwner::of(&String::from_utf8_lossy(&leader.data)));
         Ok(Elected {
             role,
+            git_failure: reported
+                .filter(|_| role == Role::Standby)
+                .map(|(since, why)| (printable(&since).into_owned(), printable(&why).into_owned())),
             leader: leader.map(|leader| printable(&leader.by).into_owned()),
             since_ms,
         })

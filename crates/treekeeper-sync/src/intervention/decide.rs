@@ -47,6 +47,13 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
         Command::Pause => pause(cluster),
         Command::Unpin => unpin(cluster),
+        Command::Repin { pin, generation } => match state_of(cluster) {
+            Some(mut state) if state.generation < *generation && state.pinned.as_ref() != Some(pin) => {
+                state.pinned = Some(pin.clone());
+                write(cluster, None, Some(state), Ending::Repinned)
+            }
+            _ => Decision::End(Ending::Repinned),
+        },
         Command::StopFailed {
             version,
             host,

@@ -141,8 +141,8 @@ impl Service for ClusterService {
         restore::originals(session, number, &[]).await
     }
 
-    async fn stop(&self, link: &mut Connection, reason: String, cancel: &CancellationToken) -> Ending {
-        intervene::intervene(link, Command::Stop { reason: Some(reason) }, &self.actor, cancel).await
+    async fn intervene(&self, link: &mut Connection, command: Command, cancel: &CancellationToken) -> Ending {
+        intervene::intervene(link, command, &self.actor, cancel).await
     }
 
     async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {

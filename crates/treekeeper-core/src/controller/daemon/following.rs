@@ -149,6 +149,10 @@ impl<P: Process> Daemon<P> {
             if fetched.failure.is_none() && fetched.branch.tip().is_some() {
                 self.handle_event(Event::GitAnswered);
             }
+            // The leader tells the other replicas when it next takes part in the election.
+            if fetched.failure.is_some() != self.known.git_failure.is_some() {
+                self.handle_event(Event::CoordinationChanged);
+            }
             self.known.fetched_at = fetched.at;
             self.known.git_failure = fetched.failure.map(|(since, failure)| (since, failure.message));
             self.known.behind = self.behind_source();

@@ -14,6 +14,7 @@ mod process;
 mod publisher;
 mod refresh;
 mod replicas;
+mod rewind;
 mod stage;
 mod verdicts;
 mod watcher;
@@ -29,6 +30,7 @@ use self::actions::QueueEntry;
 use self::following::FleetSubscription;
 use self::process::{CancelOf, ConnectionOf, RuntimeOf, WatchesOf};
 use self::publisher::StatusPublisher;
+use self::rewind::LastState;
 use self::stage::StageTask;
 use self::watcher::Watcher;
 use super::connection::{Connection, Watches};
@@ -82,6 +84,7 @@ pub struct Daemon<P: Process> {
     /// The roots of the deployed commit that the state does not list.
     unlisted_roots: Vec<String>,
     replica: Replica,
+    last_state: LastState,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// The queued actions, while this replica is the leader.
@@ -140,6 +143,7 @@ impl<P: Process> Daemon<P> {
             synced: None,
             unlisted_roots: Vec::new(),
             replica: Replica::default(),
+            last_state: LastState::default(),
             drifted: Arc::default(),
             actions: VecDeque::new(),
             was_aborted: false,
@@ -278,6 +282,9 @@ impl<P: Process> Daemon<P> {
     async fn reconfigure(&mut self) {
         let new = self.settings.take().clone();
         let is_other = !new.service.has_same_connection(&self.service);
+        if is_other {
+            self.last_state = LastState::default();
+        }
         if let Some(link) = self.link.take_if(|_| is_other) {
             link.close().await;
             self.handle_event(Event::Disconnected);

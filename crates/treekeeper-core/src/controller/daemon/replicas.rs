@@ -30,7 +30,9 @@ impl<P: Process> Daemon<P> {
         observation: &ClusterObservation,
     ) -> Result<(), Problem> {
         let data = self.process.identity(&self.rules.actor);
-        let electing = self.replica.elect(session, data.as_bytes());
+        let electing = self
+            .replica
+            .elect(session, data.as_bytes(), self.known.git_failure.as_ref());
         let (elected, ()) = join(electing, self.process.read_shared(session)).await;
         let elected = match elected {
             // A replica with read-only access never leads.
@@ -42,6 +44,7 @@ impl<P: Process> Daemon<P> {
             elected => elected?,
         };
         self.known.leader.clone_from(&elected.leader);
+        self.known.leader_git_failure.clone_from(&elected.git_failure);
         self.elected(elected.role).await;
         self.hold(observation);
         if elected.role == Role::Leader {

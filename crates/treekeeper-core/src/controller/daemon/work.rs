@@ -165,6 +165,9 @@ impl<P: Process> Daemon<P> {
         if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.away.is_some()) {
             self.look_for_stops(cancel).await;
         }
+        if work != Work::CheckChangedZnodes {
+            self.keep_pin(link, cancel).await?;
+        }
         self.apply_fleet_stop(link, cancel).await?;
         Ok(match work {
             Work::Join => Ending::Succeeded,
@@ -221,6 +224,8 @@ impl<P: Process> Daemon<P> {
         if let Some(earlier) = self.known.observation() {
             observation.records.pauses.remember(&earlier.records.pauses);
         }
+
+        self.note_generation(&observation.cluster);
 
         // New watches cause another observation, so that nothing is missed between the read and the watch.
         self.watch(link, &observation.cluster).await;

@@ -135,6 +135,14 @@ impl<S: Service> Steps<'_, S> {
             let Some(round) = running.await else {
                 return Ok(FollowUpEnd::Owed(format!("interrupted; {due}")));
             };
+            let has_failed_command = round
+                .results
+                .iter()
+                .any(|result| matches!(result, (Step::Hook { .. }, StepResult::Refused(_))));
+            if has_failed_command && self.service.runtime().is_shutting_down(self.cancel).await {
+                return Ok(FollowUpEnd::Owed(format!("interrupted; {due}")));
+            }
+
             // The steps may have seen the files of a newer operation, which then takes them over.
             let after = self.session.read_cluster(Depth::Versions).await?;
             let is_same = after.current() == cluster.current()

@@ -16,7 +16,7 @@ use super::steps::Steps;
 use super::store::{follow_ups, ledger};
 use crate::admission::ServiceRules;
 use crate::model::ClusterVersion;
-use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::operation::{Failure, FollowUpEnd, Outcome, Receipt};
 use crate::promotion::{HostsState, Ledger, RefusalResponse, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::report::drift::{Compared, Drift};
 use crate::report::problem::Problem;
@@ -172,6 +172,10 @@ impl<'a, S: Service> Watch<'a, S> {
                     .await)
             })
             .await?;
+        if result.is_err() && self.service.runtime().is_shutting_down(self.cancel).await {
+            return Err(Failure::interrupted().into());
+        }
+
         let differing = self.differing(link, seen, verdict).await;
         let note = |ledger: &mut Ledger, hosts: &HostsState| {
             // Otherwise another commit was deployed meanwhile, or another process has run this check.

@@ -10,7 +10,7 @@ use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::audit;
-use crate::intervention::Ending;
+use crate::intervention::{self, Ending};
 use crate::model::{Intent, Revision};
 use crate::operation::{Outcome, Receipt};
 use crate::promotion::{OnFailure, Verdict};
@@ -205,7 +205,13 @@ impl<S: Service> Watch<'_, S> {
                 .unwrap_or_default();
             let ending = self
                 .service
-                .stop(link, failed.sentence() + &why, self.cancel)
+                .intervene(
+                    link,
+                    intervention::Command::Stop {
+                        reason: Some(failed.sentence() + &why),
+                    },
+                    self.cancel,
+                )
                 .await;
             let ended = Conclusion::of_intervention(&ending, &[]);
             if !matches!(ending, Ending::Stopped { .. }) {

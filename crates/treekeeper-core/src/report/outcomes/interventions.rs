@@ -36,7 +36,7 @@ pub fn reply(ending: &Ending, after: &[Line]) -> Reply<InterventionReport> {
         Ending::Stopped { .. } => (OutcomeWord::Applied, Some(ClusterVersion::Stop)),
         Ending::Resumed { version, .. } => (OutcomeWord::Applied, Some(version.clone())),
         Ending::Paused | Ending::Held { .. } => (OutcomeWord::Applied, Some(ClusterVersion::Paused)),
-        Ending::Unpinned { .. } => (OutcomeWord::Applied, None),
+        Ending::Repinned | Ending::Unpinned { .. } => (OutcomeWord::Applied, None),
         Ending::Refused(_) => (OutcomeWord::Refused, None),
         Ending::Failed(_) => (OutcomeWord::Failed, None),
         Ending::Unknown(_) => (OutcomeWord::Unknown, None),
@@ -72,6 +72,7 @@ pub fn failure_lines(ending: &Ending) -> Option<Vec<Line>> {
         | Ending::Resumed { .. }
         | Ending::Held { .. }
         | Ending::Paused
+        | Ending::Repinned
         | Ending::Unpinned { .. } => return None,
         Ending::Refused(refusal @ Refusal::Stopped) => (Word::Refused, refusal.into()),
         Ending::Refused(refusal) => (Word::Error, refusal.into()),
@@ -125,6 +126,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             )),
         ],
         Ending::Paused => vec![Line::Text(PAUSED.to_owned())],
+        Ending::Repinned => vec![Line::Text("The cluster is pinned again.".to_owned())],
         Ending::Unpinned { pin: None } => vec![Line::Text("The cluster is not pinned.".to_owned())],
         Ending::Unpinned {
             pin: Some((pin, cluster)),

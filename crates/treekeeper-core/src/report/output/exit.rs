@@ -78,6 +78,7 @@ impl Exit {
             | Ending::Resumed { .. }
             | Ending::Held { .. }
             | Ending::Paused
+            | Ending::Repinned
             | Ending::Unpinned { .. } => Exit::Done,
             Ending::Refused(Refusal::Stopped) => Exit::Stopped,
             Ending::Refused(_) | Ending::Failed(_) => Exit::Error,

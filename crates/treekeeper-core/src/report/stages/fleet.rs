@@ -310,7 +310,7 @@ impl ClusterReport {
                     .verdict(it)
                     .is_some_and(|it| it.state == VerdictState::Failed)
             }))
-            .and_then(|(view, commit)| view.rejection(commit)?.rejection_warning());
+            .and_then(|(view, commit)| view.rejection_warning(commit));
         let next = aim.map(|SyncTarget { commit, wait }| match wait {
             Some(wait) => (Is::Waiting, format!("{commit:.12} is next, but {wait}")),
             None => (Is::Pending, format!("{commit:.12} is not deployed yet")),

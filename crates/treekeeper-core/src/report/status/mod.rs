@@ -24,7 +24,7 @@ use crate::model::Revision;
 use crate::model::pauses::Pause;
 use crate::promotion::{StageEvents, Verdict};
 
-pub use observations::{Busy, HeldBack, Newest, Observations};
+pub use observations::{Busy, HeldBack, Newest, Observations, Rewind};
 pub use parts::{Condition, Health, HealthReason, HealthState, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
 pub use views::{LocalStatus, MonitorReport};
@@ -233,8 +233,14 @@ fn problems(known: &Observations) -> Vec<String> {
     });
     let ledger = known.observation().and_then(|it| it.records.ledger.fault());
     let rejection_warning = known.reading().and_then(|it| it.ledger()?.rejection_warning());
+    let of_leader = known
+        .leader_git_failure
+        .as_ref()
+        .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
     [
+        known.rewind.as_ref().map(ToString::to_string),
         git,
+        of_leader,
         heal,
         compared,
         ledger.map(ToString::to_string),

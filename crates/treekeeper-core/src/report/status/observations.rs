@@ -1,5 +1,7 @@
 //! The facts about a cluster, each with its time: the input of its status.
 
+use std::fmt;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +59,41 @@ pub struct Observations {
     pub leader: Option<String>,
     /// Since when git has been unreachable, as RFC 3339, and why.
     pub git_failure: Option<(String, String)>,
+    /// The same for the leader, if this replica is a standby.
+    pub leader_git_failure: Option<(String, String)>,
+    pub rewind: Option<Rewind>,
+}
+
+/// A restore of ZooKeeper from an older copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rewind {
+    /// RFC 3339.
+    pub noticed_at: String,
+    /// The cluster's commit before the restore.
+    pub before: Option<Revision>,
+    /// The commit in the copy.
+    pub after: Option<Revision>,
+    /// The commit of a pin that the copy lacks.
+    pub lost_pin: Option<Revision>,
+}
+
+impl fmt::Display for Rewind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            formatter,
+            "history rewound at {}: ZooKeeper was restored from an older copy, so later stops, pauses and verdicts \
+             are lost",
+            self.noticed_at
+        )?;
+        match &self.lost_pin {
+            Some(commit) if self.lost_pin != self.after => write!(
+                formatter,
+                "; the pin at {commit:.12} is written again, and `treekeeper rollback {commit:.12}` deploys it"
+            ),
+            Some(commit) => write!(formatter, "; the pin at {commit:.12} is written again"),
+            None => Ok(()),
+        }
+    }
 }
 
 /// The tip of the branch.

@@ -328,10 +328,11 @@ impl controller::Service for Service {
             .ok_or_else(|| Problem::absent("the backup cannot be read"))
     }
 
-    async fn stop(&self, _: &mut Connection, reason: String, _: &Token) -> Ending {
-        self.scene().world.count("promotion: automatic stops");
-        let stop = Command::Stop { reason: Some(reason) };
-        let ending = act(self.scene(), Who::Operator, stop, !self.scene().is_calm.get()).await;
+    async fn intervene(&self, _: &mut Connection, command: Command, _: &Token) -> Ending {
+        if matches!(command, Command::Stop { .. }) {
+            self.scene().world.count("promotion: automatic stops");
+        }
+        let ending = act(self.scene(), Who::Operator, command, !self.scene().is_calm.get()).await;
         ending.unwrap_or_else(|| Ending::Failed(Failure::new("cannot reach ZooKeeper")))
     }
 

@@ -3,6 +3,7 @@
 pub(super) mod notifications;
 pub(super) mod provider;
 pub(super) mod receiver;
+mod recovery;
 pub(super) mod renewal;
 pub(super) mod serve;
 pub(super) mod serve_access;

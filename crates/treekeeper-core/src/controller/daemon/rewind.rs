@@ -1,0 +1,103 @@
+//! The daemon's reaction to a restore of ZooKeeper from an older copy, which shows as a lower generation of the state.
+
+use super::Daemon;
+use super::process::{CancelOf, ConnectionOf, Process};
+use crate::controller::connection::{ClusterClient, Connection};
+use crate::controller::runtime::Runtime;
+use crate::controller::service::Service;
+use crate::intervention::{Command, Ending};
+use crate::model::Revision;
+use crate::model::cluster::{ClusterReading, Pin};
+use crate::operation::Depth;
+use crate::reconciler::{Event, Role};
+use crate::report::conclusion::Conclusion;
+use crate::report::problem::Problem;
+use crate::report::status::Rewind;
+
+/// The last state that the daemon has read.
+#[derive(Default)]
+pub(super) struct LastState {
+    generation: u64,
+    commit: Option<Revision>,
+    pin: Option<Pin>,
+    /// The command that writes a lost pin again, until it has succeeded.
+    repin: Option<Command>,
+}
+
+impl<P: Process> Daemon<P> {
+    /// Compares a reading with the last one, and notes a restore.
+    pub(super) fn note_generation(&mut self, cluster: &ClusterReading) {
+        // A cluster without a sync is a new one at the same address.
+        if cluster.state.is_absent() {
+            self.last_state = LastState::default();
+        }
+        let Some(state) = cluster.state.state() else {
+            return;
+        };
+        let commit = cluster.current();
+
+        let mut last = std::mem::take(&mut self.last_state);
+        if (1..last.generation).contains(&state.generation) {
+            let lost = last.pin.filter(|pin| Some(pin) != cluster.pin());
+            let rewind = Rewind {
+                noticed_at: self.time(),
+                before: last.commit,
+                after: commit.clone(),
+                lost_pin: lost.as_ref().map(|pin| pin.commit.clone()),
+            };
+            self.runtime.warn(&rewind.to_string());
+            self.known.rewind = Some(rewind);
+            last.repin = lost
+                .map(|pin| Command::Repin {
+                    pin,
+                    generation: last.generation,
+                })
+                .or(last.repin);
+            self.handle_event(Event::CoordinationChanged);
+        }
+
+        // The notice stays until the cluster has moved on.
+        self.known
+            .rewind
+            .take_if(|rewind| commit != rewind.before && commit != rewind.after);
+        self.last_state = LastState {
+            generation: state.generation,
+            commit,
+            pin: cluster.pin().cloned(),
+            repin: last.repin,
+        };
+    }
+
+    /// Writes a pin again that a restore has lost. A standby does so too, since a new leader may not know the pin.
+    ///
+    /// # Errors
+    /// Fails on the leader while the pin is missing, so that it deploys nothing.
+    pub(super) async fn keep_pin(
+        &mut self,
+        link: &mut ConnectionOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<(), Problem> {
+        // A session can survive a restore, so the last observation may be older than that.
+        if self.last_state.pin.is_some() {
+            let read = async { Ok(link.session().read_cluster(Depth::Permitted).await?) };
+            let cluster = self.runtime.unless_cancelled(cancel, read).await?;
+            self.note_generation(&cluster);
+        }
+        let Some(command) = self.last_state.repin.take() else {
+            return Ok(());
+        };
+
+        let ending = Box::pin(self.service.intervene(link, command.clone(), cancel)).await;
+        if matches!(ending, Ending::Repinned) {
+            return Ok(());
+        }
+        self.last_state.repin = Some(command);
+        if self.reconciler.role() != Some(Role::Leader) {
+            return Ok(());
+        }
+        let why = Conclusion::of_intervention(&ending, &[]).result;
+        Err(Problem::error(format!(
+            "cannot write the pin that the restore has lost: {why}"
+        )))
+    }
+}

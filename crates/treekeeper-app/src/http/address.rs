@@ -48,6 +48,11 @@ impl Address {
         Address(url)
     }
 
+    /// Returns whether both addresses have the same scheme, host and port.
+    pub fn has_origin_of(&self, other: &Address) -> bool {
+        self.0.origin() == other.0.origin()
+    }
+
     /// Returns whether requests to this address are safe from eavesdropping.
     pub fn is_private(&self) -> bool {
         self.is_encrypted() || self.is_loopback()

@@ -15,6 +15,7 @@ use reqwest::{Certificate, NoProxy, Proxy, redirect};
 
 pub use address::{Address, with_query};
 pub use error::HttpError;
+pub use reqwest::Identity;
 
 /// The longest response that is read.
 const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -42,6 +43,7 @@ pub enum Authorities {
 #[derive(Clone)]
 pub struct Client {
     authorities: Authorities,
+    identity: Option<Identity>,
     /// How long a request may take, from the DNS lookup to the last byte of the response.
     deadline: Duration,
 }
@@ -51,8 +53,14 @@ impl Client {
     pub fn new(authorities: Authorities, deadline: Duration) -> Client {
         Client {
             authorities,
+            identity: None,
             deadline,
         }
+    }
+
+    /// Makes the client present a certificate to servers that ask for one.
+    pub fn with_identity(self, identity: Option<Identity>) -> Client {
+        Client { identity, ..self }
     }
 
     /// Sends a request and returns the response, regardless of its status.
@@ -141,10 +149,15 @@ impl Client {
                 }
             },
         };
+        if let Some(identity) = &self.identity {
+            builder = builder.identity(identity.clone());
+        }
         let lacking = |_| {
-            HttpError::Setup(
-                "no usable certificate authorities were found; install ca-certificates".to_owned(),
-            )
+            let why = "no usable certificate authorities were found; install ca-certificates";
+            HttpError::Setup(match self.identity {
+                Some(_) => format!("the client certificate does not match its key, or {why}"),
+                None => why.to_owned(),
+            })
         };
         builder.build().map_err(lacking)
     }

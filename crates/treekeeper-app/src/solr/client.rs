@@ -4,19 +4,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hyper::Method;
+use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::Runtime;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::solr::{self, Nodes, Response, Unanswered};
 
-use crate::http::{Address, Authorities, Call, Client, HttpError, with_query};
+use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use crate::runtime::Tokio;
 
 /// The configured nodes of a SolrCloud.
 #[derive(Clone)]
 pub struct Solr {
     pub urls: Vec<Address>,
+    /// The URL of `[health]`, if it is on one of these nodes and so gets their login.
+    pub health_url: Option<Address>,
     /// An error is reported only when Solr is needed, so that a machine without the credentials can plan.
     pub login: Result<SolrLogin, String>,
     /// How many collections are reloaded at a time.
@@ -30,9 +33,33 @@ pub struct Solr {
 pub struct SolrLogin {
     pub authorization: Option<HeaderValue>,
     pub authorities: Authorities,
+    /// The client certificate with its key.
+    pub identity: Option<Identity>,
 }
 
 impl Solr {
+    /// Sends a GET with the login to an address on one of the nodes.
+    ///
+    /// # Errors
+    /// Fails if the credentials cannot be read, or if no response arrives.
+    pub async fn send(
+        &self,
+        address: Address,
+        deadline: Duration,
+    ) -> Result<hyper::Response<Bytes>, HttpError> {
+        let login = self.login.clone().map_err(HttpError::Setup)?;
+        let call = Call {
+            method: Method::GET,
+            address,
+            headers: HeaderMap::from_iter(login.authorization.map(|value| (AUTHORIZATION, value))),
+            body: Bytes::new(),
+        };
+        Client::new(login.authorities, deadline)
+            .with_identity(login.identity)
+            .send(call)
+            .await
+    }
+
     /// Returns the cores that fail to load, on the nodes that respond.
     ///
     /// # Errors
@@ -67,14 +94,8 @@ impl Nodes for Solr {
         parameters: &[(&str, &str)],
         deadline: Duration,
     ) -> Result<Response, Unanswered> {
-        let login = self.login.clone().map_err(Unanswered::Failed)?;
-        let call = Call {
-            method: Method::GET,
-            address: node.below(&with_query(path, &[parameters, &[("wt", "json")]].concat())),
-            headers: HeaderMap::from_iter(login.authorization.map(|value| (AUTHORIZATION, value))),
-            body: Default::default(),
-        };
-        match Client::new(login.authorities, deadline).send(call).await {
+        let address = node.below(&with_query(path, &[parameters, &[("wt", "json")]].concat()));
+        match self.send(address, deadline).await {
             Ok(reply) => Ok(Response::new(reply.status().as_u16(), reply.body())),
             Err(late @ HttpError::Late { .. }) => Err(Unanswered::Late(late.to_string())),
             Err(error) => Err(Unanswered::Failed(error.to_string())),

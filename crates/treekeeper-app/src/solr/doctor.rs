@@ -27,7 +27,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             Err(why) => {
                 let fix = if why.contains("with 403") {
                     "grant the user core-admin-read, core-admin-edit, collection-admin-read, collection-admin-edit \
-                     and config-read"
+                     and config-read; with the Solr operator's security.json, give it the roles `k8s` and `admin`"
                 } else {
                     "check that the node runs, and `url` and the login in [solr]"
                 };
@@ -63,7 +63,29 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             "add them to `url` in [solr], so that their failed cores are seen and revived",
         )
     }));
+    findings.extend(health_finding(solr).await);
     Ok(findings)
+}
+
+/// Checks that the login may request the URL of `[health]`, since a denial would fail every commit.
+async fn health_finding(solr: &Solr) -> Option<Finding> {
+    const CHECK: &str = "check `url` in [health], and the collection that it queries";
+    let status = match solr.send(solr.health_url.clone()?, REQUEST_MAX).await {
+        Ok(reply) => reply.status(),
+        Err(error) => {
+            return Some(Finding::fail(
+                SUBJECT,
+                format!("the health check got no response: {error}"),
+                CHECK,
+            ));
+        }
+    };
+    let text = format!("the health check responds with {status}");
+    Some(match status.as_u16() {
+        200..300 => Finding::ok(SUBJECT, text),
+        401 | 403 => Finding::fail(SUBJECT, text, "grant the user of [solr] the permission `read`"),
+        _ => Finding::fail(SUBJECT, text, CHECK),
+    })
 }
 
 /// A Solr node as it describes itself.
@@ -78,6 +100,12 @@ impl Node {
     async fn ask(solr: &Solr, url: &Address) -> Result<Node, String> {
         let of_node = |why| format!("{url} {why}");
         core_status(solr, url, REQUEST_MAX).await?;
+        let collections = solr
+            .get(url, "/admin/collections", &[("action", "LIST")], REQUEST_MAX)
+            .await?;
+        collections
+            .body()
+            .map_err(|why| format!("the Collections API of {url} {why}"))?;
         let response = solr.get(url, "/admin/info/system", &[], REQUEST_MAX).await?;
         let system = response.body().map_err(of_node)?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();

@@ -168,7 +168,7 @@ static APPLICATIONS: [Application; 16] = [
         (Anywhere, "destinations/*/cluster cluster"),
     ], "cluster destinations"),
     state_only("runtime state of a known system", &[
-        (Top("druid hadoop-ha hiveserver2 rmstore yarn-leader-election"), ""),
+        (Top("druid hadoop-ha hiveserver2 rmstore yarn-leader-election zookeeper-operator"), ""),
     ], ""),
 ];
 

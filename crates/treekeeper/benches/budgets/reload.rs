@@ -8,7 +8,7 @@ use treekeeper_testkit::repository::Repository;
 
 use crate::measure::{Budget, Report, Samples};
 use crate::parts::program;
-use crate::solr_cloud::SolrNode;
+use crate::solr_cloud::{SOLR_10, SolrNode};
 use crate::support::treekeeper::Treekeeper;
 use crate::{Options, process};
 
@@ -42,7 +42,7 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         let ours = sync();
         assert_eq!(solr.hits(&format!("couch{run}")), Some(1));
         let bare = reload();
-        let mut upload = SolrNode::script(treekeeper.home());
+        let mut upload = SolrNode::script(SOLR_10, treekeeper.home());
         upload.args(["zk", "upconfig", "-z", &connect, "-n", "uploaded", "-d"]);
         [ours, bare, process::run(upload.arg(&directory)) + reload()]
     };

@@ -30,12 +30,17 @@ impl Part {
         part
     }
 
-    /// Ends the server with SIGTERM, and waits for that.
-    pub fn terminate(mut self) {
+    /// Sends the server a signal, such as `-STOP`.
+    pub fn signal(&self, name: &str) {
         let sent = treekeeper_testkit::runner::kill()
-            .arg(self.0.id().to_string())
+            .args([name, &self.0.id().to_string()])
             .status();
         assert!(sent.is_ok_and(|status| status.success()));
+    }
+
+    /// Ends the server with SIGTERM, and waits for that.
+    pub fn terminate(mut self) {
+        self.signal("-TERM");
         wait("the server to end", || {
             self.0.try_wait().expect("a child").is_some()
         });

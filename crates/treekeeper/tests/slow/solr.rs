@@ -1,6 +1,9 @@
 //! README.md, the page on Solr, and failures of either side, beside a real SolrCloud.
 #![allow(clippy::unwrap_used)]
 
+mod replicas;
+mod secured;
+
 use std::fs;
 use std::net::TcpListener;
 
@@ -12,7 +15,7 @@ use treekeeper_testkit::repository::Repository;
 use treekeeper_testkit::waiting::wait;
 
 use crate::parts::program;
-use crate::solr_cloud::SolrNode;
+use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
 use crate::support::other_client::{OtherClient, with_digest};
 use crate::support::pages::{Desk, play};
 use crate::support::server::Server;
@@ -20,15 +23,10 @@ use crate::support::treekeeper::{Output, Treekeeper};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// Makes Solr protect its znodes for two digest users.
-const DIGEST_ACLS: &str = "-DzkACLProvider=org.apache.solr.common.cloud.DigestZkACLProvider \
-    -DzkCredentialsProvider=org.apache.solr.common.cloud.DigestZkCredentialsProvider \
-    -DzkCredentialsInjector=org.apache.solr.common.cloud.VMParamsZkCredentialsInjector \
-    -DzkDigestUsername=admin -DzkDigestPassword=all -DzkDigestReadonlyUsername=reader -DzkDigestReadonlyPassword=some";
-
-fn play_beside_solr(page: &str, commands_min: usize) {
+fn play_beside_solr(version: &'static str, page: &str, commands_min: usize) {
     let mut desk = Desk::new();
-    let solr = SolrNode::start(&desk.connect, "");
+    desk.names.push((SOLR_10, version.to_owned()));
+    let solr = SolrNode::of_version(version, &desk.connect, "");
     solr.open_shop(1);
     std::os::unix::fs::symlink(program("curl"), desk.repository.place("bin").join("curl")).unwrap();
     desk.names
@@ -39,12 +37,14 @@ fn play_beside_solr(page: &str, commands_min: usize) {
 
 #[test]
 fn every_command_of_the_readme_does_what_it_says() {
-    play_beside_solr("README.md", 10);
+    play_beside_solr(SOLR_10, "README.md", 10);
 }
 
 #[test]
 fn every_command_of_the_page_on_solr_does_what_the_page_says() {
-    play_beside_solr("docs/how-to/solr.md", 25);
+    for version in [SOLR_9, SOLR_10] {
+        play_beside_solr(version, "docs/how-to/solr.md", 25);
+    }
 }
 
 /// A repository that has adopted the cluster.
@@ -157,83 +157,64 @@ fn solr_accepts_the_example_and_a_configset_in_use_is_not_removed() {
     assert!(!OtherClient::connect(&connect).exists("/configs/shop"));
 }
 
-/// Returns a `security.json` in which `treekeeper` has only the permissions that the page names.
-fn security() -> String {
-    let hashed = |password: &str| {
-        let hash = Sha256::digest(Sha256::digest(format!("salt{password}")));
-        format!("{} {}", STANDARD.encode(hash), STANDARD.encode("salt"))
-    };
-    let named = [
-        "collection-admin-read",
-        "collection-admin-edit",
-        "core-admin-read",
-        "core-admin-edit",
-        "config-read",
-    ];
-    let mut permissions = named
-        .map(|name| json!({"name": name, "role": ["admin", "deploy"]}))
-        .to_vec();
-    permissions.push(json!({"name": "all", "role": "admin"}));
-    let credentials = json!({"solr": hashed("SolrRocks"), "treekeeper": hashed("deploys")});
-    json!({
-        "authentication": {"class": "solr.BasicAuthPlugin", "credentials": credentials},
-        "authorization": {
-            "class": "solr.RuleBasedAuthorizationPlugin",
-            "permissions": permissions,
-            "user-role": {"solr": "admin", "treekeeper": "deploy"},
-        },
-    })
-    .to_string()
-}
-
 #[test]
-fn a_secured_cloud_is_reloaded_while_one_of_two_nodes_is_down() {
-    let connect = Server::shared().chroot();
-    OtherClient::connect(&connect).create("/security.json", security().as_bytes());
-    let (one, mut two) = (
-        SolrNode::start(&connect, DIGEST_ACLS),
-        SolrNode::start(&connect, DIGEST_ACLS),
-    );
-    one.open_shop(2);
-    let shop = Shop::adopt(&connect, |treekeeper| {
-        let (digest, login) = (
-            treekeeper.file("digest", "admin:all"),
-            treekeeper.file("login", "treekeeper:deploys"),
+fn solr_loads_included_files_and_the_schema_that_a_plan_names() {
+    for version in [SOLR_9, SOLR_10] {
+        let connect = Server::shared().chroot();
+        let solr = SolrNode::of_version(version, &connect, "");
+        solr.open_shop(1);
+        let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+        let include =
+            |href: &str| format!("<xi:include xmlns:xi='http://www.w3.org/2001/XInclude' href='{href}'/>");
+        let handler = format!(
+            "<requestHandler name='/find' class='solr.SearchHandler'>{}</requestHandler>",
+            include("../defaults.xml")
         );
-        let urls = [two.url(), one.url()];
-        format!("auth.digest.file = {digest:?}\n[solr]\nurl = {urls:?}\ncredentials.file = {login:?}\n")
-    });
-    let doctor = shop.treekeeper.run(&["doctor"]).stdout;
-    assert_eq!(doctor.matches("accepts the login").count(), 2, "{doctor}");
+        shop.edit("lang/find.xml", |_| handler);
+        shop.edit("solrconfig.xml", |text| {
+            text.replace("</config>", &(include("lang/find.xml") + "</config>"))
+        });
+        shop.edit("managed-schema.xml", |text| {
+            text.replace("</schema>", &(include("field.xml") + "</schema>"))
+        });
+        let has_field = |name: &str| solr.ask("products/schema/fields", "").to_string().contains(name);
+        let assert_loaded = |mark: &str| {
+            assert_eq!(
+                solr.ask("products/find?q=*:*&echoParams=all", "")["responseHeader"]["params"]["mark"],
+                mark
+            );
+            assert!(has_field(mark), "{version}");
+        };
 
-    one.ask("admin/configs?action=CREATE&name=later&baseConfigSet=shop", "");
-    shop.treekeeper
-        .run_in(&shop.repository.path(), &["capture"])
-        .expect(0);
-    shop.edit("new.txt", |_| "new".to_owned());
-    shop.commit_and_sync().expect(0);
-    let reader = OtherClient::with(with_digest(&connect, "reader:some"));
-    assert_eq!(reader.text("/configs/shop/new.txt"), "new");
+        for mark in ["first", "second"] {
+            shop.edit("defaults.xml", |_| {
+                format!("<lst name='defaults'><str name='mark'>{mark}</str></lst>")
+            });
+            shop.edit("field.xml", |_| format!("<field name='{mark}' type='string'/>"));
+            shop.commit_and_sync().expect(0);
+            assert_loaded(mark);
+        }
 
-    two.stop();
-    wait("the other node alone", || {
-        reader.children("/live_nodes").len() == 1 && one.hits("sofa") == Some(1)
-    });
-    shop.edit("synonyms.txt", |text| text + "\ncouch, sofa\n");
-    shop.treekeeper.file("login", "treekeeper:guesses");
-    assert!(shop.commit_and_sync().expect(8).stderr.contains("401"));
-    shop.treekeeper.file("login", "treekeeper:deploys");
-    let said = shop.treekeeper.run(&["sync"]).expect(0).stderr;
-    assert!(said.contains("whose node is not live"), "{said}");
-    assert_eq!(one.hits("couch"), Some(1));
+        shop.edit("field.xml", |text| text.replace("string", "strong"));
+        shop.commit_and_sync().expect(9);
+        solr.ask("admin/collections?action=RELOAD&name=products", "");
+        assert_loaded("second");
 
-    shop.edit("managed-schema.xml", |text| {
-        text.replace("name=\"lowercase\"/>", "name=\"lowcase\"/>")
-    });
-    let said = shop.commit_and_sync().expect(9).stderr;
-    assert!(said.contains("lowcase") && said.contains("Rolled back"), "{said}");
-    assert_eq!(
-        one.ask("admin/cores?action=STATUS", "")["initFailures"],
-        json!({})
-    );
+        shop.edit("field.xml", |text| text.replace("strong", "string"));
+        let schema = OtherClient::connect(&connect).text("/configs/shop/managed-schema.xml");
+        for (file, field) in [("schema.xml", "classic"), ("managed-schema", "legacy")] {
+            shop.edit(file, |_| {
+                schema.replace(
+                    "</schema>",
+                    &format!("<field name='{field}' type='string'/></schema>"),
+                )
+            });
+            let said = shop.commit_and_sync().expect(0).stderr;
+            assert_eq!(
+                said.contains("has no effect"),
+                !has_field(field),
+                "{version}: {said}"
+            );
+        }
+    }
 }

@@ -15,9 +15,14 @@ use super::parts::{Part, program};
 /// `solr:SolrRocks`, which a Solr without `security.json` ignores.
 const LOGIN: &str = "Authorization: Basic c29scjpTb2xyUm9ja3M=";
 
+/// The versions that `scripts/test-parts` installs.
+pub const SOLR_9: &str = "9.10.1";
+pub const SOLR_10: &str = "10.0.0";
+
 /// One node, which is killed when it is dropped.
 pub struct SolrNode {
     process: Option<Part>,
+    version: &'static str,
     home: TempDir,
     ports: Vec<u16>,
     connect: String,
@@ -27,7 +32,13 @@ pub struct SolrNode {
 impl SolrNode {
     /// Starts a node with these system properties, and waits until it responds.
     pub fn start(connect: &str, options: &str) -> SolrNode {
+        SolrNode::of_version(SOLR_10, connect, options)
+    }
+
+    /// Starts a node of this version.
+    pub fn of_version(version: &'static str, connect: &str, options: &str) -> SolrNode {
         let mut node = SolrNode {
+            version,
             process: None,
             home: tempfile::tempdir().unwrap(),
             ports: free_ports(2),
@@ -39,11 +50,20 @@ impl SolrNode {
     }
 
     /// Returns `bin/solr`, with the environment that it needs.
-    pub fn script(home: &Path) -> Command {
-        let mut command = Command::new(program("../libexec/apache-solr/bin/solr"));
+    pub fn script(version: &str, home: &Path) -> Command {
+        let prefix = if version == SOLR_9 { "../solr-9" } else { ".." };
+        let mut command = Command::new(program(&format!("{prefix}/libexec/apache-solr/bin/solr")));
         command
             .env("SOLR_JAVA_HOME", program("../lib/jvm"))
-            .envs(["SOLR_HOST_BIND", "SOLR_HOST_ADVERTISE"].map(|name| (name, "127.0.0.1")))
+            .envs(
+                [
+                    "SOLR_HOST_BIND",
+                    "SOLR_HOST_ADVERTISE",
+                    "SOLR_JETTY_HOST",
+                    "SOLR_HOST",
+                ]
+                .map(|name| (name, "127.0.0.1")),
+            )
             .envs(["SOLR_LOGS_DIR", "SOLR_PID_DIR"].map(|name| (name, home)))
             .envs(["SOLR_ULIMIT_CHECKS", "SOLR_SECURITY_MANAGER_ENABLED"].map(|name| (name, "false")));
         command
@@ -54,7 +74,7 @@ impl SolrNode {
         self.stop();
         let home = self.home.path();
         // In the foreground the script replaces itself with Java, so that dropping the part ends Solr.
-        let mut command = SolrNode::script(home);
+        let mut command = SolrNode::script(self.version, home);
         command
             .args(["start", "--foreground", "--force", "--memory", "400m"])
             .args(["--port", &self.ports[0].to_string(), "--zk-host", &self.connect])
@@ -74,15 +94,25 @@ impl SolrNode {
         self.process.take().into_iter().for_each(Part::terminate);
     }
 
+    /// Sends the node a signal, such as `-STOP`.
+    pub fn signal(&self, name: &str) {
+        self.process.as_ref().unwrap().signal(name);
+    }
+
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}/solr", self.ports[0])
     }
 
     /// Creates the collection `products` on `shop`, a copy of the default configset, with a document about a sofa.
     pub fn open_shop(&self, replicas: usize) {
+        self.open_shop_with(&format!("replicationFactor={replicas}"));
+    }
+
+    /// Creates the same collection with these parameters.
+    pub fn open_shop_with(&self, parameters: &str) {
         self.ask("admin/configs?action=CREATE&name=shop&baseConfigSet=_default", "");
         let create = "admin/collections?action=CREATE&name=products&numShards=1&collection.configName=shop";
-        self.ask(&format!("{create}&replicationFactor={replicas}"), "");
+        self.ask(&format!("{create}&{parameters}"), "");
         self.ask("products/update?commit=true", r#"[{"id":"1","name_t":"sofa"}]"#);
     }
 

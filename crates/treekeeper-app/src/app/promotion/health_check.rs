@@ -18,6 +18,7 @@ use crate::app::problem::Problem;
 use crate::http::{Address, Authorities, Call, Client};
 use crate::plaintext;
 use crate::program::{self, Output, Program, ProgramError};
+use crate::solr::Solr;
 
 /// Each check is followed by a write to ZooKeeper.
 const EVERY_MIN: Duration = Duration::from_millis(100);
@@ -30,6 +31,8 @@ const DEFAULT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 pub struct HealthCheck {
     pub rules: WatchRules,
     probe: Option<Probe>,
+    /// The Solr that the URL is on, whose login the request uses.
+    solr: Option<Solr>,
     /// The timeout of one check.
     timeout: Duration,
     environment: HookEnvironment,
@@ -51,6 +54,7 @@ impl HealthCheck {
     /// Fails if a value cannot be used.
     pub(in crate::app) fn of(
         config: &Config,
+        solr: Option<Solr>,
         stage: Option<&Stage>,
         environment: HookEnvironment,
     ) -> Result<HealthCheck, Problem> {
@@ -88,6 +92,7 @@ impl HealthCheck {
                 timeout: stage.map(|stage| stage.timeout),
             },
             probe,
+            solr: solr.filter(|solr| solr.health_url.is_some()),
             timeout: timeout.unwrap_or(every.max(DEFAULT_TIMEOUT_MIN)),
             environment,
             secret_names: config.secrets.clone(),
@@ -100,8 +105,13 @@ impl HealthCheck {
         self.probe.is_none()
     }
 
-    /// Returns a warning if the program cannot be started, which would fail every deployment.
+    /// Returns a warning if the check cannot run, which would fail every deployment.
     pub fn warning(&self) -> Option<String> {
+        if let Some(Solr { login: Err(why), .. }) = &self.solr {
+            return Some(format!(
+                "the health check needs the login of [solr], so every deployment will fail: {why}"
+            ));
+        }
         let Some(Probe::Program(words)) = &self.probe else {
             return None;
         };
@@ -173,7 +183,11 @@ impl HealthCheck {
             headers: Default::default(),
             body: Default::default(),
         };
-        match Client::new(Authorities::System, self.timeout).send(call).await {
+        let sent = match &self.solr {
+            Some(solr) => solr.send(call.address, self.timeout).await,
+            None => Client::new(Authorities::System, self.timeout).send(call).await,
+        };
+        match sent {
             Ok(reply) if reply.status().is_success() => Ok(()),
             Ok(reply) => Err(format!("responded with {}", reply.status())),
             Err(error) => Err(format!("got no response ({error})")),

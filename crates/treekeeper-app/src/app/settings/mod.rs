@@ -133,7 +133,14 @@ impl Settings {
         let has_steps = self.config.solr.is_some() || self.config.after_sync.iter().any(|it| it.required);
         let is_watched = self.config.health.is_some() || self.stage.is_some() || has_steps;
         is_watched
-            .then(|| HealthCheck::of(&self.config, self.stage(), self.hook_environment()))
+            .then(|| {
+                HealthCheck::of(
+                    &self.config,
+                    solr::of(&self.config).ok().flatten(),
+                    self.stage(),
+                    self.hook_environment(),
+                )
+            })
             .transpose()
     }
 

@@ -7,7 +7,7 @@ use hyper::header::HeaderValue;
 use crate::app::config::{self, Config, SolrKeys, UrlKey};
 use crate::app::duration::duration;
 use crate::app::problem::Problem;
-use crate::http::{Address, Authorities};
+use crate::http::{Address, Authorities, Identity};
 use crate::solr::{Solr, SolrLogin};
 
 /// Returns the configured Solr, with the secrets that it needs, which are read here.
@@ -28,6 +28,9 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     if keys.credentials.is_some() && keys.token.is_some() {
         return Err(wrong("set either `credentials` or `token`, not both"));
     }
+    if keys.certificate.is_some() != keys.key.is_some() {
+        return Err(wrong("set both `certificate` and `key`, or neither"));
+    }
     let has_secret = keys.credentials.is_some() || keys.token.is_some();
     let is_exposed = |url: &&Address| has_secret && !url.is_private() && !config.auth.allow_plaintext;
     if let Some(url) = urls.iter().find(is_exposed) {
@@ -40,7 +43,12 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     if keys.parallel == 0 || timeout.as_secs() == 0 {
         return Err(wrong("`parallel` must be at least 1, and `timeout` at least 1s"));
     }
+    let health_url = config
+        .health
+        .as_ref()
+        .and_then(|health| Address::parse(health.url.as_ref()?).ok());
     Ok(Some(Solr {
+        health_url: health_url.filter(|health| urls.iter().any(|url| url.has_origin_of(health))),
         urls,
         login: login(keys).map_err(|problem| problem.message().to_owned()),
         parallel: keys.parallel,
@@ -70,10 +78,25 @@ fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
         .for_each(|value| value.set_sensitive(true));
     Ok(SolrLogin {
         authorization,
+        identity: identity(keys)?,
         authorities: match &keys.ca {
             Some(file) => Authorities::Pem(config::read_text(file)?),
             None => Authorities::System,
         },
+    })
+}
+
+fn identity(keys: &SolrKeys) -> Result<Option<Identity>, Problem> {
+    let (Some(certificate), Some(key)) = (&keys.certificate, &keys.key) else {
+        return Ok(None);
+    };
+    let mut pem = config::read_text(certificate)?;
+    if key != certificate {
+        pem = format!("{pem}\n{}", config::read_text(key)?);
+    }
+    let identity = Identity::from_pem(pem.as_bytes());
+    identity.map(Some).map_err(|_| {
+        wrong("`certificate` and `key` must be PEM files with a certificate and an unencrypted key")
     })
 }
 

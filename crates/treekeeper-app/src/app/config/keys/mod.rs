@@ -135,7 +135,7 @@ impl Config {
             .chain(
                 of_zookeeper
                     .chain(of_serve)
-                    .chain(self.solr.iter().map(|it| &it.ca))
+                    .chain(self.solr.iter().flat_map(|it| [&it.ca, &it.certificate, &it.key]))
                     .flatten(),
             )
             .cloned()

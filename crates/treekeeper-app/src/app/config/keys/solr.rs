@@ -33,6 +33,16 @@ pub struct SolrKeys {
     /// Not set: the system's certificate authorities.
     #[schemars(example = &"/etc/ssl/solr-ca.pem")]
     pub ca: Option<PathBuf>,
+    /// A PEM file with the client's certificate chain, for nodes that require one.
+    ///
+    /// Not set: no client certificate.
+    #[schemars(example = &"/etc/treekeeper/solr-client.pem")]
+    pub certificate: Option<PathBuf>,
+    /// A PEM file with the certificate's private key.
+    ///
+    /// Not set: no client certificate.
+    #[schemars(example = &"/etc/treekeeper/solr-client.key")]
+    pub key: Option<PathBuf>,
     /// How many collections are reloaded at a time.
     #[default = 4]
     pub parallel: usize,

@@ -105,22 +105,21 @@ impl RepositorySource {
 
     /// Tries one short fetch if the mirror has the named commit, because it may still lack the deployed one.
     fn fetch_if_possible(&mut self) -> Result<(), Failure> {
-        let name = self.revision.as_deref().unwrap_or_default();
-        // A branch in the mirror can be stale.
-        let is_id = name.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let fixed = if is_id {
-            name.to_owned()
-        } else {
-            format!("refs/tags/{}", name.trim_start_matches("refs/tags/"))
+        let name = self.revision.as_deref();
+        let mut mirror = Mirror::open(quick(self.options.clone())).map_err(failure)?;
+        let Some(mirrored) = name.and_then(|name| mirror.resolve_offline(name)) else {
+            return Ok(());
         };
 
-        let mut mirror = Mirror::open(quick(self.options.clone())).map_err(failure)?;
-        if mirror.resolve(Some(&fixed)).is_ok() {
-            self.asks_mirror_first = true;
-            if let Err(error) = mirror.fetch() {
+        let commit = match mirror.fetch() {
+            Ok(()) => mirror.resolve(name).map_err(failure)?,
+            Err(error) => {
                 tracing::debug!("using the mirror, since the fetch has failed: {error}");
+                mirrored
             }
-        }
+        };
+        self.revision = Some(commit.to_string());
+        self.asks_mirror_first = true;
         Ok(())
     }
 

@@ -129,6 +129,15 @@ impl Mirror {
         })
     }
 
+    /// Returns the commit of an id or a tag without a fetch. The mirror's branches can be stale, so they do not count.
+    pub fn resolve_offline(&mut self, name: &str) -> Option<Revision> {
+        let name = refs::checked_revision(name).ok()?;
+        let tag = format!("refs/tags/{}", name.trim_start_matches("refs/tags/"));
+        let mut found = self.repairing(|mirror| mirror.commits(&[&tag, &name])).ok()?;
+        let by_id = found.pop()?.filter(|commit| commit.as_str().starts_with(&name));
+        found.pop()?.or(by_id)
+    }
+
     /// Runs `read` on the locked mirror; if it finds the mirror damaged, recreates it once and runs `read`
     /// again.
     pub(super) fn repairing<T>(

@@ -6,9 +6,9 @@ use super::service::{Run, Service};
 use crate::action::RollbackBody;
 use crate::admission::{SyncRequest, Trigger, sync_request};
 use crate::code::Code;
-use crate::model::Intent;
 use crate::model::history as ring;
 use crate::model::remedy::Inspect;
+use crate::model::{Intent, Revision};
 use crate::operation::{Depth, Receipt};
 use crate::report::counted;
 use crate::report::problem::Problem;
@@ -52,17 +52,41 @@ pub async fn run<S: Service>(
     trigger: &Trigger,
     run: &mut Run<'_, S>,
 ) -> Result<Receipt, Problem> {
-    let (revision, warnings) = resolve(&body.target, run.link.session()).await?;
+    let (revision, warnings) = match (Target::parse(&body.target), &body.commit) {
+        (Target::Steps(_), Some(fixed)) if trigger.is_served() => (fixed.to_string(), Vec::new()),
+        // Only a full id can be checked against the review without the git host.
+        (Target::Revision(id), Some(reviewed)) if reviewed.as_str().starts_with(&id) => {
+            (reviewed.to_string(), Vec::new())
+        }
+        _ => resolve(&body.target, run.link.session()).await?,
+    };
     let request = SyncRequest {
         reviewed: body.commit.clone(),
         // A daemon keeps its mirror current, and its own fetch may be hanging.
-        is_fetched: trigger.is_served() && revision.bytes().all(|byte| byte.is_ascii_hexdigit()),
+        is_fetched: trigger.is_served(),
         ..sync_request(Intent::Rollback, Some(revision), &body.overrides())?
     };
 
     let mut receipt = Box::pin(deploy::sync(service, &request, trigger, run)).await?;
     receipt.warnings.splice(..0, warnings);
     Ok(receipt)
+}
+
+/// Fixes the commit of a rollback that is about to be queued: after a sync that runs first, a number of deployments
+/// would mean another one.
+///
+/// # Errors
+/// See [`resolve`].
+pub(super) async fn fix_target(body: &mut RollbackBody, session: &impl ClusterClient) -> Result<(), Problem> {
+    if let Target::Steps(steps) = Target::parse(&body.target) {
+        let meant = deployed_before(session, steps).await?.commit;
+        match &body.commit {
+            // The leader then refuses it as differing from the review.
+            Some(reviewed) if reviewed.as_str() != meant => body.target = meant,
+            _ => body.commit = Revision::parse(&meant),
+        }
+    }
+    Ok(())
 }
 
 /// Resolves the target of a rollback to a commit, tag or branch, with warnings about the history.

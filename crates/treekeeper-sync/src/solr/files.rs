@@ -35,6 +35,7 @@ impl Files<'_> {
         }
     }
 
+    /// Parses a file as it is after the plan.
     pub fn xml(&self, file: &str) -> Option<XmlContents> {
         xml_contents(&Document::new(self.after(file)?, Format::Xml).text)
     }

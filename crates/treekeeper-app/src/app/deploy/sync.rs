@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::model::{Bump, Intent, OnDrift, ZnodePath};
+use treekeeper_core::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
 use treekeeper_core::plan::DriftFingerprint;
 use treekeeper_core::plan::saved::SavedPlan;
@@ -29,13 +29,15 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         } else {
             operation
         },
-        Some(if clearance.is_fetched {
-            source.mirror_first()
-        } else if request.intent == Intent::Rollback {
-            source.with_optional_fetch()
-        } else {
-            source
-        }),
+        Some(
+            if clearance.is_fetched && clearance.revision.as_deref().and_then(Revision::parse).is_some() {
+                source.mirror_first()
+            } else if request.intent == Intent::Rollback {
+                source.with_optional_fetch()
+            } else {
+                source
+            },
+        ),
     )
 }
 

@@ -200,9 +200,8 @@ pub async fn queue<C: ClusterClient>(
         id: id.to_owned(),
         request: Box::new(request.clone()),
     };
-    // A number of deployments would mean another commit after a sync that runs first.
     if let Action::Rollback(body) = &mut stored.request.action {
-        (body.target, _) = rollback::resolve(&body.target, session).await?;
+        rollback::fix_target(body, session).await?;
     }
 
     let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));

@@ -67,6 +67,8 @@ fn without_files_everything_is_a_default() {
     # credentials                                # not set: `token` is used, or else no authentication
     # token                                      # not set: `credentials` is used, or else no authentication
     # ca                                         # not set: the system's certificate authorities
+    # certificate                                # not set: no client certificate
+    # key                                        # not set: no client certificate
     # parallel = 4                               # default
     # timeout = "10m"                            # default
 

@@ -101,12 +101,12 @@ fn every_operation_rewrites_the_live_data_of_the_including_file() {
     scene.session.set(CONFIG, live.as_bytes());
     scene.session.set("/configs/shop/part.xml", b"<urgent/>");
     edit("<two/>");
-    run(
-        &scene,
-        "plan --check --overwrite /configs/shop/part.xml --out plan.json",
-    );
 
-    for command in ["apply plan.json", "rollback 1", "restore 2"] {
+    for command in [
+        "sync --overwrite /configs/shop/part.xml",
+        "rollback 1",
+        "restore 2",
+    ] {
         let before = last_write(&scene, CONFIG);
         run(&scene, command);
 

@@ -87,6 +87,6 @@ fn its_commit_is_a_rollback_target_and_an_operator_can_drop_the_record() {
     shop.commit("bad", BAD);
     assert!(shop.said("sync", 9).contains("Rolled back to <second short>"));
 
-    shop.run("sync --drop-reload").expect(0);
+    shop.run("sync --drop-reload").expect(3);
     assert!(!shop.said("status", 0).contains("shop_2"));
 }

@@ -9,7 +9,7 @@ use treekeeper_sim::{Options, programme};
 const SEEDS: u64 = 1_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
-const FLOORS: [(&str, u64); 73] = [
+const FLOORS: [(&str, u64); 75] = [
     ("backed up", 1_000),
     ("not backed up", 20),
     ("drift kept", 100),
@@ -79,6 +79,8 @@ const FLOORS: [(&str, u64); 73] = [
     ("promotion: pauses damaged", 5),
     ("daemon: queued rollbacks", 2),
     ("daemon: queued restores", 2),
+    ("daemon: pinned again", 2),
+    ("solr: caught up", 2),
     ("solr: loaded", 100),
     ("solr: nodes lost", 30),
     ("solr: refused", 2),

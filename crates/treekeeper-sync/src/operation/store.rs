@@ -69,6 +69,11 @@ impl Operation {
         if matches!(self.backup.refusal, Some(Unsaved::Unwritable(_))) {
             return self.send_plan();
         }
+        // The ACLs, which are known only now, can make the backup too large.
+        if let Some(blocker) = self.backup_blocker() {
+            return self.refuse(vec![blocker]);
+        }
+
         let own = store.parts.iter().flatten().filter(|name| name.number == number);
         let is_pending = store.pending.contains(&number);
         if !self.keeping.has_overwritten && !is_pending {

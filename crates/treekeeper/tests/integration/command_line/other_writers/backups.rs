@@ -310,3 +310,30 @@ fn an_acl_that_cannot_be_restored_is_warned_of() {
         "{said}"
     );
 }
+
+#[test]
+fn a_backup_near_the_size_limit_is_either_stored_or_reported_as_missing() {
+    let scene = Scene::synced(&[("app.zk", "/app\n")]);
+    scene.configure("backup.bytes_max = 400");
+    let mut results = Vec::new();
+
+    for bytes in (100..400).step_by(15) {
+        let stored = || {
+            scene
+                .session
+                .try_get("/treekeeper/backups")
+                .map(|(_, stat)| stat.cversion)
+        };
+        let before = stored();
+        scene.session.set("/app", &vec![b'x'; bytes]);
+        let said = scene.said(&["sync", "--repair"]);
+
+        assert_eq!(
+            said.contains("no backup of"),
+            stored() == before,
+            "{bytes}: {said}"
+        );
+        results.push(stored() == before);
+    }
+    assert!(results.contains(&true) && results.contains(&false));
+}

@@ -50,6 +50,14 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 "correct `url` in [solr], or `zookeeper` and its chroot",
             )
         });
+        if !node.failed_cores.is_empty() {
+            let cores = listed(&node.failed_cores, NAMED_MAX);
+            findings.push(Finding::warning(
+                SUBJECT,
+                format!("{url} cannot load {}", printable(&cores)),
+                "see that node's log for the cause",
+            ));
+        }
         listed_nodes.insert(node.name);
     }
     let unlisted: Vec<_> = unlisted
@@ -92,6 +100,7 @@ async fn health_finding(solr: &Solr) -> Option<Finding> {
 struct Node {
     name: String,
     version: String,
+    failed_cores: Vec<String>,
     /// Its connection string.
     zookeeper: String,
 }
@@ -99,7 +108,7 @@ struct Node {
 impl Node {
     async fn ask(solr: &Solr, url: &Address) -> Result<Node, String> {
         let of_node = |why| format!("{url} {why}");
-        core_status(solr, url, REQUEST_MAX).await?;
+        let failed = core_status(solr, url, REQUEST_MAX).await?;
         let collections = solr
             .get(url, "/admin/collections", &[("action", "LIST")], REQUEST_MAX)
             .await?;
@@ -110,6 +119,7 @@ impl Node {
         let system = response.body().map_err(of_node)?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();
         Ok(Node {
+            failed_cores: failed.into_keys().collect(),
             name: text(&system["node"]),
             version: text(&system["lucene"]["solr-spec-version"]),
             zookeeper: text(&system["zkHost"]),

@@ -4,6 +4,7 @@
 //! transactions into ZooKeeper messages.
 
 use std::collections::BTreeMap;
+use std::iter::repeat_n;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -122,10 +123,13 @@ impl Commitment {
                     .iter()
                     .any(|change| rewrite.causes.contains(change.path()))
                 {
-                    transaction
-                        .tail
-                        .insert(0, Op::Set(rewrite.path.clone(), rewrite.data.to_vec(), version));
-                    version = DataVersion(version.0.wrapping_add(1));
+                    let mut writes = Vec::new();
+                    for data in repeat_n(Vec::new(), rewrite.skipped_versions).chain([rewrite.data.to_vec()])
+                    {
+                        writes.push(Op::Set(rewrite.path.clone(), data, version));
+                        version = DataVersion(version.0.wrapping_add(1));
+                    }
+                    transaction.tail.splice(..0, writes);
                 }
             }
         }

@@ -40,6 +40,7 @@ impl Operation {
 
     /// Checks the plan against the collections, and asks Solr for its failed cores if a reload will follow.
     pub(super) fn collections_read(&mut self, read: &Znodes) -> Request {
+        let generation = self.cluster.state.state().map_or(0, |state| state.generation);
         let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
         let ConfigsetState {
             changed,
@@ -49,7 +50,13 @@ impl Operation {
         else {
             unreachable!("collections are read for a plan")
         };
-        *effect = take(changed).effect(live, read, &self.options.removable_configsets, automatic);
+        *effect = take(changed).effect(
+            live,
+            read,
+            generation,
+            &self.options.removable_configsets,
+            automatic,
+        );
         self.receipt.reloads.clone_from(&effect.needed);
         for warning in effect.warnings.drain(..) {
             self.receipt.warn_once(warning);

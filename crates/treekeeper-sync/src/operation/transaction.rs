@@ -237,9 +237,10 @@ impl Operation {
         // A single transaction has each rewrite once, but a batch can need it for any of its causes.
         let mut single = limits.clone();
         for rewrite in &self.configsets.effect.rewrites {
-            let bytes = limits.wire.set(&rewrite.path, &rewrite.data);
+            let bytes = limits.wire.set(&rewrite.path, &rewrite.data)
+                + rewrite.skipped_versions * limits.wire.set(&rewrite.path, &[]);
             single.fence_bytes += bytes;
-            single.fence_operations += 1;
+            single.fence_operations += 1 + rewrite.skipped_versions;
             for cause in &rewrite.causes {
                 *limits.attached_bytes.entry(cause.clone()).or_default() += bytes;
             }

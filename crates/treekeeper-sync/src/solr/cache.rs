@@ -4,6 +4,7 @@
 //! that was deleted and created again, if the versions are equal.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use super::configsets::{Configset, SCHEMA_FILES};
 use super::files::Files;
@@ -11,13 +12,20 @@ use super::layout::CONFIG_FILE;
 use crate::model::{DataVersion, SharedBytes, ZnodePath, printable};
 use crate::plan::Change;
 
-/// The write of a file's live data, which only gives it a new version.
+/// The data versions at which a file starts if it may have existed before. Few files are edited as often as the lowest.
+const FIRST_VERSIONS: Range<u64> = 20..120;
+/// A larger file does not fit into a request twice.
+const RECREATED_BYTES_MAX: usize = 400_000;
+
+/// A write of the data that a file already has, which only gives it a new version.
 #[derive(Clone, Debug)]
 pub struct Rewrite {
     pub path: ZnodePath,
     pub data: SharedBytes,
     pub version: DataVersion,
-    /// The changed znodes that the file includes. Every transaction that changes one needs the write.
+    /// How many empty writes come first. No client sees them, since they are in the same transaction.
+    pub skipped_versions: usize,
+    /// The changed znodes that call for the write. Every transaction that changes one needs it.
     pub causes: BTreeSet<ZnodePath>,
 }
 
@@ -53,6 +61,7 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
                 path: live.path(id),
                 data: node.data.clone(),
                 version: node.version,
+                skipped_versions: 0,
                 causes,
             });
         }
@@ -61,21 +70,43 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
 }
 
 /// Returns the files with a standard name that Solr caches and the plan creates.
-pub(super) fn created(configset: &Configset) -> Vec<&str> {
+pub(super) fn created(configset: &Configset) -> Vec<(&ZnodePath, &SharedBytes)> {
     let names = [CONFIG_FILE].into_iter().chain(SCHEMA_FILES);
     names
-        .filter(|name| matches!(configset.changes.get(*name), Some(Change::Create { .. })))
+        .filter_map(|name| match configset.changes.get(name)? {
+            Change::Create { path, data } => Some((path, data)),
+            Change::Set { .. } | Change::Delete { .. } => None,
+        })
         .collect()
 }
 
-/// Returns the warning for created files that may have existed before.
-pub(super) fn recreation_warning(configset: &Configset) -> String {
-    format!(
-        "if {} had {} before, running Solr nodes may use the deleted version from their cache: restart them, or \
-         commit another change to each such file",
-        printable(configset.path.as_str()),
-        created(configset).join(" or ")
-    )
+/// Returns the rewrites that keep created files from repeating the version of a deleted one.
+///
+/// The version follows the `generation` of the cluster's state, which every sync raises, and so outruns the old file's.
+pub(super) fn recreations(
+    configset: &Configset,
+    generation: u64,
+    warnings: &mut Vec<String>,
+) -> Vec<Rewrite> {
+    let version = FIRST_VERSIONS.start + generation % (FIRST_VERSIONS.end - FIRST_VERSIONS.start);
+    let mut rewrites = Vec::new();
+    for (path, data) in created(configset) {
+        if data.len() > RECREATED_BYTES_MAX {
+            warnings.push(format!(
+                "if {} has existed before, restart Solr's nodes, which may have cached it",
+                printable(path.as_str())
+            ));
+            continue;
+        }
+        rewrites.push(Rewrite {
+            path: path.clone(),
+            data: data.clone(),
+            version: DataVersion(0),
+            skipped_versions: version as usize - 1,
+            causes: BTreeSet::from([path.clone()]),
+        });
+    }
+    rewrites
 }
 
 /// Returns whether Solr may cache a file. A collection can give its configuration and its schema any name.

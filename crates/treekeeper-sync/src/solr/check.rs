@@ -68,7 +68,14 @@ impl ChangedConfigsets {
 
     /// Returns the effect on the collections that were `read`. The configsets in `removable` may lose essential files,
     /// and reloads are owed only if they are `automatic`.
-    pub fn effect(self, live: &LiveTree, read: &Znodes, removable: &[String], automatic: bool) -> PlanEffect {
+    pub fn effect(
+        self,
+        live: &LiveTree,
+        read: &Znodes,
+        generation: u64,
+        removable: &[String],
+        automatic: bool,
+    ) -> PlanEffect {
         let mut effect = PlanEffect::default();
         let mut clouds = BTreeMap::new();
         for configset in self.0 {
@@ -81,13 +88,15 @@ impl ChangedConfigsets {
                 configset: &configset,
                 live: &read.tree,
             };
-            effect.warnings.extend(files.unread_schema_warnings());
+            effect.warnings.extend(files.warnings());
             effect
                 .rewrites
                 .extend(cache::rewrites(&files, &mut effect.warnings));
             if parent_of_created(&configset, live).is_some_and(|parent| read.with_deletions.contains(&parent))
             {
-                effect.warnings.push(cache::recreation_warning(&configset));
+                effect
+                    .rewrites
+                    .extend(cache::recreations(&configset, generation, &mut effect.warnings));
             }
 
             let users = ConfigsetUsers::of(&path, cloud);
@@ -131,7 +140,7 @@ impl ChangedConfigsets {
         let schemas = self
             .0
             .iter()
-            .flat_map(|configset| Files { configset, live }.unread_schema_warnings());
+            .flat_map(|configset| Files { configset, live }.warnings());
         let losses = self.0.iter().filter_map(|configset| {
             let loses = configset.loses?;
             Some(format!(

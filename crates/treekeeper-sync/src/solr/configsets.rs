@@ -25,6 +25,8 @@ pub struct Configset {
     pub loses: Option<EssentialFile>,
     /// The changes, by the name of the file within the configset.
     pub changes: BTreeMap<String, Change>,
+    /// The changes of its top-level files that the plan leaves out in order to keep their drift.
+    pub kept: Vec<Change>,
 }
 
 /// A file without which Solr cannot load a core.
@@ -78,6 +80,12 @@ pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
     }
     let configsets = found.into_iter().map(|(path, files)| Configset {
         loses: loss(&path, &files, live),
+        kept: plan
+            .kept_drift
+            .iter()
+            .filter(|change| change.path().parent().as_ref() == Some(&path))
+            .cloned()
+            .collect(),
         changes: files
             .into_iter()
             .map(|(file, change)| (file.to_owned(), change.clone()))

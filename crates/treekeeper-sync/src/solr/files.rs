@@ -8,6 +8,7 @@ use treekeeper_sources::document::{Document, Format, XmlContents, XmlElement, xm
 use super::configsets::{Configset, SCHEMA_FILES};
 use super::layout::CONFIG_FILE;
 use crate::model::{LiveNode, LiveTree, printable};
+use crate::plan::Change;
 
 const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 const CLASSIC_SCHEMA: &str = "schema.xml";
@@ -89,8 +90,60 @@ impl Files<'_> {
         )
     }
 
+    /// Returns the warnings about changes that Solr does not load as the commit means them; safe to print.
+    pub fn warnings(&self) -> Vec<String> {
+        let all = self
+            .unread_schema_warnings()
+            .into_iter()
+            .chain(self.lost_include_warnings())
+            .chain(self.conversion_warning());
+        all.map(|warning| printable(&warning).into_owned()).collect()
+    }
+
+    /// Warns of changed files that git's schema includes and the live one does not: Solr inlines them when it saves it.
+    fn lost_include_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for kept in self
+            .configset
+            .kept
+            .iter()
+            .filter(|change| matches!(change, Change::Set { .. }))
+        {
+            let top = kept.path().name();
+            let mut committed = self.configset.clone();
+            committed.changes.insert(top.to_owned(), kept.clone());
+            let in_git = Files {
+                configset: &committed,
+                live: self.live,
+            };
+            let Some((meant, included)) = in_git.included_by(top).zip(self.included_by(top)) else {
+                continue;
+            };
+
+            for lost in meant
+                .difference(&included)
+                .filter_map(|file| self.configset.changes.get(file))
+            {
+                warnings.push(format!("the change of {} has no effect, because the live {top} no longer includes it: capture or \
+                     overwrite {top}", lost.path()));
+            }
+        }
+        warnings
+    }
+
+    /// Warns if the plan deletes the managed schema so that Solr creates it again, at versions that it may have cached.
+    fn conversion_warning(&self) -> Option<String> {
+        let mut changes = SCHEMA_FILES
+            .into_iter()
+            .filter_map(|name| self.configset.changes.get(name));
+        let deleted = changes.find(|change| change.data().is_none())?;
+        (self.after(CLASSIC_SCHEMA).is_some() && self.schema_in_use().is_none()).then(|| format!(
+        "without {}, Solr converts {CLASSIC_SCHEMA} again, loses the changes of its Schema API, and may use a \
+                 cached schema until it restarts: capture the managed schema, or use ClassicIndexSchemaFactory", deleted.path()))
+    }
+
     /// Returns a warning for each written schema that Solr does not read, or whose included files alone are written.
-    pub fn unread_schema_warnings(&self) -> Vec<String> {
+    fn unread_schema_warnings(&self) -> Vec<String> {
         let Some(read) = self.schema_in_use() else {
             return Vec::new();
         };
@@ -116,17 +169,18 @@ impl Files<'_> {
                 continue;
             }
             let cure = if schema == CLASSIC_SCHEMA {
-                format!("add <schemaFactory class=\"ClassicIndexSchemaFactory\"/> to {CONFIG_FILE}")
+                format!(
+                    "add <schemaFactory class=\"ClassicIndexSchemaFactory\"/> to {CONFIG_FILE} and turn \
+                     schemaless mode off"
+                )
             } else if read == CLASSIC_SCHEMA {
                 format!("remove ClassicIndexSchemaFactory from {CONFIG_FILE}")
             } else {
                 "keep only one managed schema".to_owned()
             };
-            let warning = format!(
-                "the change of {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, or {cure}",
+            warnings.push(format!("the change of {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, or {cure}",
                 self.configset.path
-            );
-            warnings.push(printable(&warning).into_owned());
+            ));
         }
         warnings
     }

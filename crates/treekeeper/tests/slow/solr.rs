@@ -25,6 +25,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 fn play_beside_solr(version: &'static str, page: &str, commands_min: usize) {
     let mut desk = Desk::new();
+    desk.is_other_version = version != SOLR_10;
     desk.names.push((SOLR_10, version.to_owned()));
     let solr = SolrNode::of_version(version, &desk.connect, "");
     solr.open_shop(1);
@@ -130,7 +131,7 @@ fn a_kill_loses_no_reload_and_a_fix_revives_a_dead_core() {
 }
 
 #[test]
-fn solr_accepts_the_example_and_a_configset_in_use_is_not_removed() {
+fn a_configset_is_removed_only_when_unused_and_is_loaded_when_it_returns() {
     let connect = Server::shared().chroot();
     let solr = SolrNode::start(&connect, "");
     let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
@@ -149,12 +150,27 @@ fn solr_accepts_the_example_and_a_configset_in_use_is_not_removed() {
     );
     solr.ask("products/select?q=*:*", "");
 
-    fs::remove_dir_all(directory).unwrap();
+    let removed = shop.treekeeper.home().join("removed");
+    fs::rename(&directory, &removed).unwrap();
     let said = shop.commit_and_sync().expect(3).stderr;
     assert!(said.contains("TK1030") && said.contains("products"), "{said}");
     solr.ask("admin/collections?action=DELETE&name=products", "");
     shop.treekeeper.run(&["sync"]).expect(0);
     assert!(!OtherClient::connect(&connect).exists("/configs/shop"));
+
+    fs::rename(removed, directory).unwrap();
+    shop.edit("solrconfig.xml", |text| {
+        text.replace(
+            "</config>",
+            "<requestHandler name='/again' class='solr.SearchHandler'/></config>",
+        )
+    });
+    shop.commit_and_sync().expect(0);
+    solr.ask(
+        "admin/collections?action=CREATE&name=products&numShards=1&collection.configName=shop",
+        "",
+    );
+    solr.ask("products/again?q=*:*", "");
 }
 
 #[test]

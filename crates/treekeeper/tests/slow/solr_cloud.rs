@@ -11,6 +11,7 @@ use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::waiting::wait;
 
 use super::parts::{Part, program};
+use crate::support::other_client::OtherClient;
 
 /// `solr:SolrRocks`, which a Solr without `security.json` ignores.
 const LOGIN: &str = "Authorization: Basic c29scjpTb2xyUm9ja3M=";
@@ -110,6 +111,10 @@ impl SolrNode {
 
     /// Creates the same collection with these parameters.
     pub fn open_shop_with(&self, parameters: &str) {
+        // Without a login, Solr 9 copies only an untrusted configset.
+        if self.version == SOLR_9 {
+            OtherClient::connect(&self.connect).set("/configs/_default", br#"{"trusted":false}"#);
+        }
         self.ask("admin/configs?action=CREATE&name=shop&baseConfigSet=_default", "");
         let create = "admin/collections?action=CREATE&name=products&numShards=1&collection.configName=shop";
         self.ask(&format!("{create}&{parameters}"), "");

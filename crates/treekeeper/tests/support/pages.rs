@@ -97,6 +97,8 @@ pub struct Desk {
     pub home: PathBuf,
     /// Texts of the page, each with what it stands for in this run.
     pub names: Vec<(&'static str, String)>,
+    /// Whether the application has another version than on the page, so that commit ids and indentation may differ.
+    pub is_other_version: bool,
     /// The shell's working directory after the last command of the page.
     pub directory: PathBuf,
 }
@@ -136,6 +138,7 @@ impl Desk {
             directory: home.join("trees"),
             home,
             names: Vec::new(),
+            is_other_version: false,
             connect,
             repository,
         }
@@ -305,6 +308,14 @@ fn replaced_word(word: &str) -> String {
     format!("{core}{end}")
 }
 
+/// Returns the words of a text that are not short commit ids.
+fn without_ids(text: &str) -> Vec<&str> {
+    let is_id = |word: &str| word.len() == 12 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    text.split_whitespace()
+        .filter(|word| !is_id(word.trim_end_matches(':')))
+        .collect()
+}
+
 /// Runs every command of a page.
 pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
     let page = fs::read_to_string(path).unwrap();
@@ -334,7 +345,9 @@ pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
                     different.push(format!(
                         "{command}\n{now}--- exit code {code}, meant is {exit_code}"
                     ));
-                } else if now != printed {
+                } else if now != printed
+                    && !(desk.is_other_version && without_ids(&now) == without_ids(&printed))
+                {
                     different.push(format!("{command}\n{now}--- the page says:\n{printed}"));
                 }
                 written.push_str(&format!("{command}\n{now}"));

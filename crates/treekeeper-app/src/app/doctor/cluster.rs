@@ -100,8 +100,8 @@ pub fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
-        "review the differences with `treekeeper diff`, and repair them with `treekeeper sync \
-         --repair`",
+        "repeat any lost rollback, stop or pause; review the differences with `treekeeper diff`, and repair them \
+         with `treekeeper sync --repair`",
     )
 }
 

@@ -11,7 +11,13 @@ use crate::support::server::Server;
 
 /// Returns whether the node's own core takes a word as a synonym of "sofa".
 fn has_synonym(node: &SolrNode, word: &str) -> bool {
-    node.hits(&format!("{word}&distrib=false")) == Some(1)
+    let status = node.ask("admin/cores?action=STATUS", "");
+    let core = status["status"].as_object().unwrap().keys().next().unwrap();
+    let analysis = node.ask(
+        &format!("{core}/analysis/field?analysis.fieldname=name_t&analysis.fieldvalue=x&q={word}"),
+        "",
+    );
+    analysis.to_string().contains("sofa")
 }
 
 #[test]
@@ -42,9 +48,10 @@ fn a_node_that_was_paused_past_its_session_is_reloaded_when_it_returns() {
 
     two.signal("-CONT");
     wait("the node to return", || {
-        session.children("/live_nodes").len() == 2 && has_synonym(&two, "sofa")
+        session.children("/live_nodes").len() == 2
     });
-    assert!(is_named() && !has_synonym(&two, "couch"));
+    assert!(!has_synonym(&two, "couch"));
+    assert!(is_named());
 
     let _daemon = serve(&shop.treekeeper, &[]);
     wait("the reload", || !is_named());

@@ -26,6 +26,7 @@ fn commit(shop: &Shop, settings: &str, has_shop: bool) {
         ("treekeeper.toml", settings),
         ("configs/logs/solrconfig.xml", "<config/>"),
         ("configs/shop/solrconfig.xml", BAD),
+        ("configs/unused/solrconfig.xml", "<config/>"),
         ("configs/shop/same.txt", "same"),
         ("configs/shop/lang/new.txt", "new"),
     ];

@@ -141,13 +141,49 @@ fn each_batch_with_an_included_file_has_the_rewrite() {
 }
 
 #[test]
-fn a_configset_that_is_added_again_gets_a_warning() {
+fn a_configset_that_is_added_again_repeats_no_version() {
     let scene = Scene::new();
-    sync(&scene, &[]);
-    assert!(!sync(&scene, &[("solrconfig.xml", "<one/>")]).contains("warning"));
-    sync(&scene, &[]);
+    let mut versions = Vec::new();
+    for _ in 0..3 {
+        sync(&scene, &[]);
+        for config in ["<one/>", "<two/>"] {
+            assert!(!sync(&scene, &[("solrconfig.xml", config)]).contains("warning"));
+            assert_eq!(scene.session.text(CONFIG), config);
+            versions.push(scene.session.try_get(CONFIG).unwrap().1.version);
+        }
+    }
 
-    assert!(sync(&scene, &[("solrconfig.xml", "<two/>")]).contains("the deleted version from their cache"));
+    assert!(
+        versions[0] == 0 && versions.is_sorted_by(|one, next| one < next),
+        "{versions:?}"
+    );
+}
+
+#[test]
+fn a_schema_that_solr_has_rewritten_gets_warnings() {
+    let scene = Scene::new();
+    let schema = including("schema", "part.xml");
+    let edit = |name, part| {
+        sync(
+            &scene,
+            &[
+                ("solrconfig.xml", "<config/>"),
+                (name, &schema),
+                ("part.xml", part),
+            ],
+        )
+    };
+    edit("schema.xml", "<one/>");
+    scene
+        .session
+        .create("/configs/shop/managed-schema.xml", b"<schema/>");
+    assert!(run(&scene, "sync --repair").contains("Solr converts schema.xml again"));
+
+    edit("managed-schema.xml", "<one/>");
+    scene
+        .session
+        .set("/configs/shop/managed-schema.xml", b"<schema><one/></schema>");
+    assert!(edit("managed-schema.xml", "<two/>").contains("no longer includes it"));
 }
 
 #[test]

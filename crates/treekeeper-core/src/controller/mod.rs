@@ -28,6 +28,6 @@ pub use connection::{ClusterClient, Connection, WatchError, WatchedChanges, Watc
 pub use membership::Membership;
 pub use promoter::Promoter;
 pub use runtime::{CANCEL_GRACE, Runtime};
-pub use service::{Cancel, Round, Run, Service, Session, Task};
+pub use service::{Cancel, LastState, Round, Run, Service, Session, Task};
 pub use source::{Fetched, Source};
 pub use written::Written;

@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use treekeeper_core::controller::LastState;
 use treekeeper_core::model::cluster::ClusterReading;
 
 use crate::app::files::private_file::replace;
@@ -46,18 +49,13 @@ impl GenerationRecord {
     /// The warning repeats until a sync has written a new state. If the file can't be read or written, only the warning
     /// is lost.
     pub fn look(&self, generation: u64, is_deployed: bool) -> Option<String> {
-        let mut seen = self.read();
+        let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
         let went_back = 0 < generation && generation < before;
         if generation > before || (generation < before && is_deployed) {
             seen.insert(self.cluster.clone(), generation);
-            let written = serde_json::to_vec(&seen)
-                .map_err(std::io::Error::from)
-                .and_then(|bytes| replace(&self.file, &bytes));
-            if let Err(error) = written {
-                tracing::debug!("cannot record the cluster's generation: {error}");
-            }
+            write(&self.file, &seen);
         }
         went_back.then(|| {
             format!(
@@ -74,17 +72,47 @@ impl GenerationRecord {
 
     /// Returns whether a sync of this cluster was seen before.
     pub fn was_synced(&self) -> bool {
-        self.read()
+        read::<u64>(&self.file)
             .get(&self.cluster)
             .is_some_and(|generation| *generation > 0)
     }
 
-    fn read(&self) -> BTreeMap<String, u64> {
-        let is_small = fs::metadata(&self.file).is_ok_and(|found| found.len() <= BYTES_MAX);
-        let bytes = is_small.then(|| fs::read(&self.file).ok()).flatten();
-        bytes
-            .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+    /// Returns the state that a daemon has stored last.
+    pub fn last_state(&self) -> LastState {
+        read(&self.daemon_file())
+            .remove(&self.cluster)
             .unwrap_or_default()
+    }
+
+    /// Stores a daemon's last state, so that a restart does not make it forget a pin.
+    pub fn store_last_state(&self, state: &LastState) {
+        let mut all = read(&self.daemon_file());
+        all.insert(self.cluster.clone(), state.clone());
+        write(&self.daemon_file(), &all);
+    }
+
+    fn daemon_file(&self) -> PathBuf {
+        let mut file = self.file.clone();
+        file.as_mut_os_string().push(".daemon.json");
+        file
+    }
+}
+
+/// Returns the entries of a file, by connection string.
+fn read<T: DeserializeOwned>(file: &Path) -> BTreeMap<String, T> {
+    let is_small = fs::metadata(file).is_ok_and(|found| found.len() <= BYTES_MAX);
+    let bytes = is_small.then(|| fs::read(file).ok()).flatten();
+    bytes
+        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+        .unwrap_or_default()
+}
+
+fn write<T: Serialize>(file: &Path, entries: &BTreeMap<String, T>) {
+    let written = serde_json::to_vec(entries)
+        .map_err(std::io::Error::from)
+        .and_then(|bytes| replace(file, &bytes));
+    if let Err(error) = written {
+        tracing::debug!("cannot record the cluster's generation: {error}");
     }
 }
 

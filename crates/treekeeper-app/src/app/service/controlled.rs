@@ -9,7 +9,7 @@ use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::ActionRequest;
 use treekeeper_core::admission::{ServiceRules, SyncRequest};
-use treekeeper_core::controller::{Round, Service, Task, Written};
+use treekeeper_core::controller::{LastState, Round, Service, Task, Written};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
@@ -27,6 +27,7 @@ use crate::app::operate::{intervene, status};
 use crate::app::problem::Problem;
 use crate::app::promotion::trees::TreeReader;
 use crate::app::repository::Repository;
+use crate::app::repository::memory::GenerationRecord;
 use crate::app::session::with_short_connect_timeout;
 use crate::engine::{self, Connection, ConnectionOptions, Job, Updates};
 use crate::git::GitError;
@@ -122,6 +123,18 @@ impl Service for ClusterService {
 
     fn remember(&self, receipt: &mut Receipt) {
         self.syncer.iter().for_each(|syncer| syncer.remember(receipt));
+    }
+
+    fn last_state(&self) -> LastState {
+        self.memory()
+            .map(GenerationRecord::last_state)
+            .unwrap_or_default()
+    }
+
+    fn store_last_state(&self, state: &LastState) {
+        if let Some(memory) = self.memory() {
+            memory.store_last_state(state);
+        }
     }
 
     async fn run_action(
@@ -256,6 +269,10 @@ impl ClusterService {
             Task::Heal(deployed, reverts) => sync::heal(syncer, self.repository()?, deployed, reverts),
             Task::Restore(saved) => restore::restore(syncer, saved, false),
         })
+    }
+
+    fn memory(&self) -> Option<&GenerationRecord> {
+        self.syncer.as_ref().ok()?.memory.as_ref()
     }
 
     fn trees(&self) -> Result<TreeReader, Problem> {

@@ -30,17 +30,17 @@ use self::actions::QueueEntry;
 use self::following::FleetSubscription;
 use self::process::{CancelOf, ConnectionOf, RuntimeOf, WatchesOf};
 use self::publisher::StatusPublisher;
-use self::rewind::LastState;
 use self::stage::StageTask;
 use self::watcher::Watcher;
 use super::connection::{Connection, Watches};
 use super::membership::Membership;
 use super::runtime::Runtime;
-use super::service::Service;
+use super::service::{LastState, Service};
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
 use crate::exchange::Replica;
 use crate::exchange::agent::first;
+use crate::intervention::Command;
 use crate::model::{Revision, ZnodePath, utc};
 use crate::reconciler::{Event, Moment, Reconciler, Schedule, Step, Work};
 use crate::report::drift::Compared;
@@ -85,6 +85,8 @@ pub struct Daemon<P: Process> {
     unlisted_roots: Vec<String>,
     replica: Replica,
     last_state: LastState,
+    /// The command that writes a lost pin again, until it has succeeded.
+    repin: Option<Command>,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// The queued actions, while this replica is the leader.
@@ -123,6 +125,7 @@ impl<P: Process> Daemon<P> {
         let runtime = service.runtime().clone();
         Daemon {
             rules: service.rules(),
+            last_state: service.last_state(),
             service: service.with_cache(),
             schedule,
             following: FleetSubscription::of(membership.as_ref()),
@@ -143,7 +146,7 @@ impl<P: Process> Daemon<P> {
             synced: None,
             unlisted_roots: Vec::new(),
             replica: Replica::default(),
-            last_state: LastState::default(),
+            repin: None,
             drifted: Arc::default(),
             actions: VecDeque::new(),
             was_aborted: false,
@@ -283,7 +286,7 @@ impl<P: Process> Daemon<P> {
         let new = self.settings.take().clone();
         let is_other = !new.service.has_same_connection(&self.service);
         if is_other {
-            self.last_state = LastState::default();
+            (self.last_state, self.repin) = (new.service.last_state(), None);
         }
         if let Some(link) = self.link.take_if(|_| is_other) {
             link.close().await;

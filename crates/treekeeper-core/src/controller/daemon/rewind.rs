@@ -4,25 +4,14 @@ use super::Daemon;
 use super::process::{CancelOf, ConnectionOf, Process};
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::runtime::Runtime;
-use crate::controller::service::Service;
+use crate::controller::service::{LastState, Service};
 use crate::intervention::{Command, Ending};
-use crate::model::Revision;
-use crate::model::cluster::{ClusterReading, Pin};
+use crate::model::cluster::ClusterReading;
 use crate::operation::Depth;
 use crate::reconciler::{Event, Role};
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
 use crate::report::status::Rewind;
-
-/// The last state that the daemon has read.
-#[derive(Default)]
-pub(super) struct LastState {
-    generation: u64,
-    commit: Option<Revision>,
-    pin: Option<Pin>,
-    /// The command that writes a lost pin again, until it has succeeded.
-    repin: Option<Command>,
-}
 
 impl<P: Process> Daemon<P> {
     /// Compares a reading with the last one, and notes a restore.
@@ -36,23 +25,23 @@ impl<P: Process> Daemon<P> {
         };
         let commit = cluster.current();
 
-        let mut last = std::mem::take(&mut self.last_state);
+        let last = std::mem::take(&mut self.last_state);
         if (1..last.generation).contains(&state.generation) {
-            let lost = last.pin.filter(|pin| Some(pin) != cluster.pin());
+            let lost = last.pin.clone().filter(|pin| Some(pin) != cluster.pin());
             let rewind = Rewind {
                 noticed_at: self.time(),
-                before: last.commit,
+                before: last.commit.clone(),
                 after: commit.clone(),
                 lost_pin: lost.as_ref().map(|pin| pin.commit.clone()),
             };
             self.runtime.warn(&rewind.to_string());
             self.known.rewind = Some(rewind);
-            last.repin = lost
+            self.repin = lost
                 .map(|pin| Command::Repin {
                     pin,
                     generation: last.generation,
                 })
-                .or(last.repin);
+                .or(self.repin.take());
             self.handle_event(Event::CoordinationChanged);
         }
 
@@ -64,8 +53,11 @@ impl<P: Process> Daemon<P> {
             generation: state.generation,
             commit,
             pin: cluster.pin().cloned(),
-            repin: last.repin,
         };
+        // Until the pin is written, a restarted daemon must notice the restore too.
+        if self.last_state != last && self.repin.is_none() {
+            self.service.store_last_state(&self.last_state);
+        }
     }
 
     /// Writes a pin again that a restore has lost. A standby does so too, since a new leader may not know the pin.
@@ -83,15 +75,16 @@ impl<P: Process> Daemon<P> {
             let cluster = self.runtime.unless_cancelled(cancel, read).await?;
             self.note_generation(&cluster);
         }
-        let Some(command) = self.last_state.repin.take() else {
+        let Some(command) = self.repin.take() else {
             return Ok(());
         };
 
         let ending = Box::pin(self.service.intervene(link, command.clone(), cancel)).await;
         if matches!(ending, Ending::Repinned) {
+            self.service.store_last_state(&self.last_state);
             return Ok(());
         }
-        self.last_state.repin = Some(command);
+        self.repin = Some(command);
         if self.reconciler.role() != Some(Role::Leader) {
             return Ok(());
         }

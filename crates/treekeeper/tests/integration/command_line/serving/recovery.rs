@@ -5,8 +5,8 @@ use treekeeper_testkit::waiting::wait;
 use crate::support::commands::desk::state;
 use crate::support::fleet::Fleet;
 
-#[test]
-fn a_pin_that_a_restore_has_lost_is_written_again() {
+/// Returns a pinned cluster, its commit, and its state from before the bad commit.
+fn rolled_back() -> (Fleet, String, Vec<u8>) {
     let fleet = Fleet::new(&["a"]);
     let session = &fleet.clusters["a"].1;
     fleet.configure("");
@@ -16,10 +16,29 @@ fn a_pin_that_a_restore_has_lost_is_written_again() {
     fleet.push(2);
     fleet.run("sync").expect(0);
     fleet.run("rollback 1").expect(0);
+    (fleet, good, copy)
+}
+
+#[test]
+fn a_daemon_remembers_a_pin_across_its_restart() {
+    let (fleet, good, copy) = rolled_back();
+    let (mut daemon, _) = fleet.serve(&[]);
+    daemon.line_with("TK1006");
+    daemon.messages_until_ended("-TERM");
+
+    fleet.clusters["a"].1.set("/treekeeper/state", &copy);
+    fleet.serve(&[]).0.line_with("TK1006");
+
+    assert_eq!(fleet.version("a"), good);
+}
+
+#[test]
+fn a_pin_that_a_restore_has_lost_is_written_again() {
+    let (fleet, good, copy) = rolled_back();
     let (_daemon, address) = fleet.serve_on_webhooks(&[]);
     fleet.wait_until_idle();
 
-    session.set("/treekeeper/state", &copy);
+    fleet.clusters["a"].1.set("/treekeeper/state", &copy);
     let fix = fleet.push(3);
 
     let is_reported = || {

@@ -35,11 +35,11 @@ fn a_daemon_remembers_a_pin_across_its_restart() {
 #[test]
 fn a_pin_that_a_restore_has_lost_is_written_again() {
     let (fleet, good, copy) = rolled_back();
-    let (_daemon, address) = fleet.serve_on_webhooks(&[]);
-    fleet.wait_until_idle();
+    let (mut daemon, address) = fleet.serve_on_webhooks(&[]);
+    daemon.line_with("TK1006");
 
     fleet.clusters["a"].1.set("/treekeeper/state", &copy);
-    let fix = fleet.push(3);
+    let other = fleet.push(3);
 
     let is_reported = || {
         state(&address)["problems"]
@@ -47,11 +47,12 @@ fn a_pin_that_a_restore_has_lost_is_written_again() {
             .contains("restored from an older copy")
     };
     wait("the notice", is_reported);
-    fleet.wait_until_idle();
+    wait("the poll", || state(&address)["target"] == other);
     assert_eq!(fleet.json("a", "/treekeeper/state")["pinned"]["commit"], good);
     assert_eq!(fleet.version("a"), good);
 
     fleet.run("unpin").expect(0);
+    let fix = fleet.push(4);
     wait("the fix", || fleet.version("a") == fix && !is_reported());
 }
 

@@ -1,5 +1,6 @@
 //! The commits of a fleet, each with what people or faults do to it at a bad moment.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use memkeeper::database::CreateMode;
@@ -129,15 +130,20 @@ async fn push_past_damaged_pauses(fleet: &Fleet) {
     let world = &scene.world;
     let victim = &fleet.clusters[world.below(fleet.clusters.len() as u64) as usize].scene;
 
-    let client = Plain::open(victim, Who::OtherClient, SECOND).await;
-    client
-        .create(PAUSES_PATH, &Pauses::default().to_bytes(), CreateMode::Persistent)
-        .await;
-    let Some((intact, stat)) = client.data(PAUSES_PATH).await else {
-        return client.close().await;
+    let intact = RefCell::new(Vec::new());
+    let damage = async {
+        let client = Plain::open(victim, Who::OtherClient, SECOND).await;
+        client
+            .create(PAUSES_PATH, &Pauses::default().to_bytes(), CreateMode::Persistent)
+            .await;
+        if let Some((data, stat)) = client.data(PAUSES_PATH).await {
+            intact.replace(data.to_vec());
+            client.set(PAUSES_PATH, DAMAGED, stat.version).await;
+        }
+        client.close().await;
     };
-    client.set(PAUSES_PATH, DAMAGED, stat.version).await;
-    client.close().await;
+    world.crashable(Box::pin(damage)).await;
+    let intact = intact.take();
 
     world.count("promotion: pauses damaged");
     world.sleep(world.between(MILLISECOND, SECOND)).await;
@@ -145,9 +151,16 @@ async fn push_past_damaged_pauses(fleet: &Fleet) {
     world.sleep(SECOND).await;
 
     while victim.world.with_checker(|checker| checker.has_damaged_pauses()) {
-        let client = Plain::open(victim, Who::OtherClient, SECOND).await;
-        client.set(PAUSES_PATH, &intact, stat.version + 1).await;
-        client.close().await;
+        let repair = async {
+            let client = Plain::open(victim, Who::OtherClient, SECOND).await;
+            if let Some((data, stat)) = client.data(PAUSES_PATH).await
+                && &data[..] == DAMAGED
+            {
+                client.set(PAUSES_PATH, &intact, stat.version).await;
+            }
+            client.close().await;
+        };
+        world.crashable(Box::pin(repair)).await;
     }
 }
 

@@ -13,14 +13,15 @@ const SEEDS_MAX: u64 = 10_000;
 
 /// Seeds that have shown the bugs whose search takes longest. A change of the product can outdate one; the search then
 /// starts from 0, and the seed that it prints belongs here.
-const KNOWN_SEEDS: [(Bug, u64); 8] = [
+const KNOWN_SEEDS: [(Bug, u64); 9] = [
     (Bug::HistoryOutsideTheLock, 323),
     (Bug::HastyStop, 1_336),
-    (Bug::HealsNotInherited, 297),
+    (Bug::HealsNotInherited, 225),
     (Bug::TwinIgnored, 167),
     (Bug::FailureNotNotified, 7),
-    (Bug::ApprovesNewest, 13),
+    (Bug::ApprovesNewest, 67),
     (Bug::FailureForgotten, 22),
+    (Bug::FlappingPasses, 53),
     (Bug::FailedTreeRetried, 13),
 ];
 

@@ -13,7 +13,7 @@ use crate::model::cluster::ClusterReading;
 use crate::model::{OnDrift, ZnodePath};
 use crate::operation::{Depth, Outcome, Receipt};
 use crate::plan::acls::AclChange;
-use crate::plan::{Change, Counts, Plan};
+use crate::plan::{Change, Counts, Plan, SpareReason};
 use crate::reconciler::{self, Ending, Event, HealScope};
 use crate::report::drift::{Compared, Drift, UnknownDrift};
 use crate::report::ending::{self, ended};
@@ -140,7 +140,15 @@ impl<P: Process> Daemon<P> {
         let Some(deployed) = remembered(link.session()).await else {
             return true;
         };
-        let receipt = self.measure(&deployed, changes.common(), link, cancel).await;
+        // Such a parent becomes drift when the last znode that it holds is deleted.
+        let mut widened = changes.clone();
+        let parents = self
+            .spared_parents
+            .iter()
+            .filter(|parent| changes.paths.iter().any(|path| path.is_within(parent)));
+        widened.paths.extend(parents.cloned());
+
+        let receipt = self.measure(&deployed, widened.common(), link, cancel).await;
         let measured = Drift::measured(&receipt);
         // Nothing had drifted before, so this is all of the drift. Drift that is healed at once is never published.
         let is_news = measured.is_found()
@@ -170,6 +178,7 @@ impl<P: Process> Daemon<P> {
     /// Records the drift that remains after a sync.
     pub(super) fn note_deployed(&mut self, plan: &Plan) {
         self.drifted = paths(&plan.kept_drift, [&plan.acls.reported]);
+        self.spared_parents.extend(spared_parents(plan));
         if let Some((cluster, _)) = &mut self.known.cluster {
             cluster.drift = Drift::Known(Counts {
                 acl: plan.acls.reported.len(),
@@ -196,7 +205,10 @@ impl<P: Process> Daemon<P> {
             .await;
         if is_whole {
             self.name_drifted(&receipt);
+            self.spared_parents.clear();
         }
+        self.spared_parents
+            .extend(receipt.plan.iter().flat_map(|plan| spared_parents(plan)));
         receipt
     }
 
@@ -288,4 +300,14 @@ async fn compared<C: ClusterClient>(session: &C) -> Result<Result<Compared, Unkn
 /// Returns the deployed commit, if any. Errors are ignored, because the next comparison reports them.
 async fn remembered(session: &impl ClusterClient) -> Option<Compared> {
     compared(session).await.ok()?.ok()
+}
+
+/// Returns the znodes that a plan spares only for the sake of their descendants.
+fn spared_parents(plan: &Plan) -> impl Iterator<Item = ZnodePath> {
+    use SpareReason::{HoldsEphemeral, HoldsOwned, HoldsProtected};
+    let parents = plan
+        .spared
+        .iter()
+        .filter(|spared| matches!(spared.reason, HoldsEphemeral | HoldsOwned | HoldsProtected));
+    parents.map(|spared| spared.path.clone())
 }

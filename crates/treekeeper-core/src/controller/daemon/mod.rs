@@ -20,7 +20,7 @@ mod verdicts;
 mod watcher;
 mod work;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,6 +83,8 @@ pub struct Daemon<P: Process> {
     synced: Option<Revision>,
     /// The roots of the deployed commit that the state does not list.
     unlisted_roots: Vec<String>,
+    /// The undefined znodes that are no drift only because of other clients' znodes below them.
+    spared_parents: BTreeSet<ZnodePath>,
     replica: Replica,
     last_state: LastState,
     /// The command that writes a lost pin again, until it has succeeded.
@@ -145,6 +147,7 @@ impl<P: Process> Daemon<P> {
             compared: None,
             synced: None,
             unlisted_roots: Vec::new(),
+            spared_parents: BTreeSet::new(),
             replica: Replica::default(),
             repin: None,
             drifted: Arc::default(),

@@ -4,6 +4,7 @@ use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::desk::token;
 use crate::support::commands::desk::{Desk, SECRET, get, request, state};
+use crate::support::fleet::Fleet;
 
 fn push(desk: &Desk, n: usize) -> String {
     desk.repository
@@ -133,4 +134,22 @@ fn a_commit_that_only_ignores_a_znode_takes_effect_for_healing() {
     wait("the heal", || !desk.session.exists("/m/stray"));
     assert_eq!(desk.session.text("/m/theirs"), "only copy");
     assert_eq!(desk.session.json("/hosts")["version"], first);
+}
+
+#[test]
+fn an_undefined_znode_is_drift_as_soon_as_its_last_ephemeral_child_ends() {
+    let fleet = Fleet::new(&["a"]);
+    let session = &fleet.clusters["a"].1;
+    fleet.configure("");
+    fleet.push(1);
+    fleet.run("sync").expect(0);
+    session.create("/app/members", b"");
+    session.create_ephemeral("/app/members/one", b"");
+    let (_daemon, address) = fleet.serve_on_webhooks(&[]);
+    fleet.wait_until_idle();
+    assert_eq!(state(&address)["state"], "in-sync");
+
+    session.delete("/app/members/one");
+
+    wait("the drift", || state(&address)["state"] == "drifted");
 }

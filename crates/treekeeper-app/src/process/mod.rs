@@ -29,7 +29,7 @@ const NAP_MIN: Duration = Duration::from_micros(50);
 pub enum Event<'a> {
     Stdout(&'a [u8]),
     Stderr(&'a [u8]),
-    /// The process has not ended yet. This recurs at least every [`POLL`], so that the caller can check its limits.
+    /// The process has not ended yet. This recurs at least every `POLL`, so that the caller can check its limits.
     Running,
 }
 

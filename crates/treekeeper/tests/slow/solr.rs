@@ -7,16 +7,13 @@ mod secured;
 use std::fs;
 use std::net::TcpListener;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
-use sha2::{Digest, Sha256};
 use treekeeper_testkit::repository::Repository;
 use treekeeper_testkit::waiting::wait;
 
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
-use crate::support::other_client::{OtherClient, with_digest};
+use crate::support::other_client::OtherClient;
 use crate::support::pages::{Desk, play};
 use crate::support::server::Server;
 use crate::support::treekeeper::{Output, Treekeeper};

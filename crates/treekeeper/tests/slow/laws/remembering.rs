@@ -13,7 +13,7 @@ use treekeeper::app::operate::status;
 use treekeeper::app::repository::Repository;
 use treekeeper::engine::{CacheClient, Connection, Job, drive, updates};
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::operation::{Mode, Outcome, Receipt};
+use treekeeper_core::operation::{Outcome, Receipt};
 use treekeeper_core::plan::Plan;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::random::Random;

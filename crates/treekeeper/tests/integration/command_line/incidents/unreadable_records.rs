@@ -80,6 +80,7 @@ fn await_fault(address: &str, path: &str, fault: Fault) {
         let view = get(address, "/api/v1/fleet").1;
         view.contains(path)
             && view.contains("no permission") == matches!(fault, Fault::Denied)
+            && state(address)["health"]["status"] == "unknown"
             && state(address)["state"] == "unknown"
     });
 }

@@ -20,7 +20,7 @@ const KNOWN_SEEDS: [(Bug, u64); 9] = [
     (Bug::TwinIgnored, 167),
     (Bug::FailureNotNotified, 7),
     (Bug::ApprovesNewest, 67),
-    (Bug::FailureForgotten, 22),
+    (Bug::FailureForgotten, 89),
     (Bug::FlappingPasses, 53),
     (Bug::FailedTreeRetried, 13),
 ];

@@ -18,7 +18,8 @@ use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_childr
 /// # Errors
 /// A lost session, the request deadline.
 pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<LiveTree, ZkError> {
-    let (mut nodes, mut states) = (Vec::new(), Vec::new());
+    let mut nodes = Vec::new();
+    let mut states = Vec::new();
     for parent in roots
         .iter()
         .flat_map(|root| ["collections", "live_nodes"].map(|name| root.join(name)))
@@ -31,8 +32,9 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
         };
         nodes.push(parent.clone());
         for child in names.iter().map(|name| parent.join(name)) {
-            let state = (parent.name() == "collections").then(|| child.join("state.json"));
-            states.extend(state);
+            if parent.name() == "collections" {
+                states.push(child.join("state.json"));
+            }
             nodes.push(child);
         }
     }

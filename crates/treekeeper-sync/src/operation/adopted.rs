@@ -20,10 +20,7 @@ impl Operation {
         let Some((target, failed)) = self.undone_trees() else {
             return;
         };
-        let is_as_written = |id: NodeId| {
-            let wanted = failed.tree.find(&live.path(id));
-            wanted.is_some_and(|wanted| failed.tree.content(wanted).data == live.content(id).data)
-        };
+        let is_as_written = |id| has_data_of(failed, live, id);
         let is_added = |id: NodeId| self.is_created_by_undone(live, id) && is_as_written(id);
         let mut originals = self.adopted_originals();
 
@@ -127,6 +124,12 @@ impl Operation {
                 .iter()
                 .any(|times| times.contains(&node.mtime_ms))
     }
+}
+
+/// Returns whether a live znode has exactly the data that a commit gives it.
+pub(super) fn has_data_of(commit: &DesiredTree, live: &LiveTree, id: NodeId) -> bool {
+    let wanted = commit.tree.find(&live.path(id));
+    wanted.is_some_and(|wanted| commit.tree.content(wanted).data == live.content(id).data)
 }
 
 /// Returns whether a znode is in a subtree that the failed commit defines and the target does not.

@@ -6,6 +6,7 @@ use crate::code::Code;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::adopted::has_data_of;
 use super::earlier::Next;
 use super::{Event, Failure, Goal, Mode, Operation, OperationStep, Request, Scope, denial};
 use crate::gate;
@@ -103,10 +104,7 @@ impl Operation {
         let Some(failed) = self.deployed_tree().filter(|_| !syncs.is_empty()) else {
             return BTreeSet::new();
         };
-        let is_as_written = |id| {
-            let wanted = failed.tree.find(&live.path(id));
-            wanted.is_some_and(|wanted| failed.tree.content(wanted).data == live.content(id).data)
-        };
+        let is_as_written = |id| has_data_of(failed, live, id);
         let is_undone = |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(is_as_written);
         let mut roots = self.possible_orphans();
         roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));

@@ -53,7 +53,7 @@ impl ClusterObservation {
         self.verdicts.as_ref()?.known().ok()
     }
 
-    /// Returns the faults of the records that `cluster` does not hold.
+    /// Returns the faults of all records but the state and those that show whether the hosts have converged.
     pub fn record_faults(&self) -> Vec<&RecordFault> {
         let Records {
             ledger,
@@ -64,6 +64,7 @@ impl ClusterObservation {
         faults.extend(self.follow_ups.faults());
         faults.extend(pauses.fault());
         faults.extend(heals.fault());
+        faults.extend(self.cluster.rollout_faults());
         faults.dedup();
         faults
     }

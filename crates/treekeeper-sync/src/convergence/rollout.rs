@@ -66,8 +66,12 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
             is_drained: known.is_some_and(|known| known.drained.is_some()),
         }
     };
-    let now = read(ZnodePath::fixed(ROLLOUT_PATH)).and_then(|node| Rollout::new(&node.data));
-    let now = now.filter(|now| now.version == rollout.version);
+    // If the rollout has become unreadable, every canary still counts.
+    let stored = Rollout::observed(read(ZnodePath::fixed(ROLLOUT_PATH)).map(|node| &node.data[..]));
+    let now = stored
+        .partial()
+        .and_then(Option::as_ref)
+        .filter(|now| now.version == rollout.version);
     let is_leftover = |name: &&String| now.as_ref().is_none_or(|now| now.canaries.contains(name));
     rollout.canaries.iter().filter(is_leftover).map(canary).collect()
 }
@@ -76,7 +80,12 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
 pub fn current(reading: &ClusterReading) -> Option<(&Rollout, Vec<Canary>)> {
     let fleet = reading.fleet.as_ref()?;
     let version = reading.version().ok()?;
-    let rollout = fleet.rollout.as_ref().filter(|rollout| rollout.is_of(&version))?;
+    let rollout = fleet
+        .rollout
+        .known()
+        .ok()?
+        .as_ref()
+        .filter(|rollout| rollout.is_of(&version))?;
     let there: BTreeMap<&str, &Host> = reading
         .hosts
         .iter()

@@ -87,7 +87,8 @@ pub async fn forget_host<C: Client>(client: &C, host: &str) -> Result<bool, C::E
 /// Removes a host from the canaries of the last rollout; returns whether it was one.
 pub async fn leave_rollout<C: Client>(client: &C, host: &str) -> Result<bool, C::Error> {
     let updated = update_own(client, ROLLOUT_PATH, async |old: Option<Node>| {
-        let rollout = old.and_then(|node| Rollout::new(&node.data));
+        let stored = Rollout::observed(old.as_ref().map(|node| &node.data[..]));
+        let rollout = stored.partial().cloned().flatten();
         let Some(mut rollout) = rollout.filter(|it| it.canaries.iter().any(|name| name == host)) else {
             return Ok::<_, C::Error>((false, None));
         };

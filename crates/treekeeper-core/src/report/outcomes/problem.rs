@@ -5,6 +5,7 @@ use std::fmt;
 
 use crate::code::Code;
 use crate::model::RecordFault;
+use crate::model::cluster::ROLLOUT_PATH;
 use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::remedy::Remedy;
@@ -261,6 +262,9 @@ impl From<&RecordFault> for Problem {
                  every pause, so first commit any hotfix"
             ),
             HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
+            ROLLOUT_PATH => format!(
+                "delete {ROLLOUT_PATH}; hosts then deploy the current version without waiting for canaries"
+            ),
             SKIPPED_PATH => {
                 format!("delete {SKIPPED_PATH}, and reload the collections once all replicas are active")
             }

@@ -16,7 +16,7 @@ use crate::exchange::agent_locks::{self, AgentLock, Position};
 use crate::exchange::roster::entry_path;
 use crate::exchange::slots::{Slot, free_slots_of};
 use crate::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
-use crate::model::{ClusterVersion, Revision, Value, ZnodePath, listed, printable};
+use crate::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable};
 use crate::operation::Scope;
 
 /// The maximum number of names in a message.
@@ -53,6 +53,24 @@ struct WaitReason<W> {
 type Held<M> = Option<WaitReason<Watch<M>>>;
 
 impl Turn {
+    /// Reads the canaries that `host` must wait for, and returns the fault of a damaged rollout.
+    async fn read_rollout<C: Client>(
+        &mut self,
+        client: &C,
+        version: &ClusterVersion,
+        host: &String,
+    ) -> Result<Option<RecordFault>, C::Error> {
+        let node = client.get(ROLLOUT_PATH).await?;
+        match Rollout::observed(node.as_ref().map(|node| &node.data[..])) {
+            Observed::Known(rollout) => {
+                self.rollout =
+                    rollout.filter(|rollout| rollout.is_of(version) && !rollout.canaries.contains(host));
+                Ok(None)
+            }
+            Observed::Unreadable { fault, .. } => Ok(Some(fault)),
+        }
+    }
+
     /// Renews the turn's slots and drops the expired ones; returns whether all are still held.
     async fn renew<C: Client>(&mut self, client: &C, holder: &Holder) -> Result<bool, C::Error> {
         self.renewed_at = client.now();
@@ -83,21 +101,28 @@ impl<M: Machine> Agent<M> {
         mut change: Watch<M>,
     ) -> Result<Option<Turn>, Halt<M>> {
         let (named, rules) = (ClusterVersion::from_value(version), self.machine.rules());
-        let rollout = client.get(ROLLOUT_PATH).await.or_halt()?;
-        let rollout = rollout.and_then(|node| Rollout::new(&node.data));
+        let host = rules.host.clone();
         let mut turn = Turn {
             commit: named.revision(),
-            rollout: rollout
-                .filter(|rollout| rollout.is_of(&named) && !rollout.canaries.contains(&rules.host)),
             before: (self.record.clone(), self.machine.status()),
             ..Turn::default()
         };
-        if turn.rollout.is_some() || rules.max_parallel.is_some() || rules.lock.is_some() {
+        let mut fault = turn.read_rollout(client, &named, &host).await.or_halt()?;
+        if fault.is_some() || turn.rollout.is_some() || rules.max_parallel.is_some() || rules.lock.is_some() {
             turn.clock = Some(self.wait_in_line(client, version).await?);
         }
         let mut reported = String::new();
         loop {
-            let mut hold = self.canaries(client, &mut turn).await?;
+            // A damaged rollout may have named canaries, so no host deploys until it is repaired or deleted.
+            let mut repair = None;
+            if fault.is_some() {
+                repair = Some(client.watch(ROLLOUT_PATH).await.or_halt()?.1);
+                fault = turn.read_rollout(client, &named, &host).await.or_halt()?;
+            }
+            let mut hold = match &fault {
+                Some(fault) => hold(fault.to_string(), repair, POLL_INTERVAL),
+                None => self.canaries(client, &mut turn).await?,
+            };
             if hold.is_none() {
                 hold = self.take(client, &mut turn).await.or_halt()?;
             }

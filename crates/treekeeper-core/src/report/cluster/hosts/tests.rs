@@ -44,7 +44,7 @@ fn cluster(version: &str, hosts: Vec<Host>) -> ClusterReading {
         hosts,
         fleet: Some(Fleet {
             roster: Fleet::of_hosts([("db-1".to_owned(), known), ("web-2".to_owned(), drained)]).roster,
-            rollout: Some(rollout),
+            rollout: Observed::Known(Some(rollout)),
             rollout_version: None,
         }),
         ..ClusterReading::never_synced()
@@ -125,7 +125,9 @@ fn the_table_has_missing_hosts_and_says_whom_a_rollout_waits_for() {
 fn a_skipped_canary_and_a_failed_repair_are_shown() {
     let mut reading = cluster(r#"{"version":"new"}"#, vec![host("web-1", "new", "done")]);
     reading.hosts[0].repair_error = Some("disk full".to_owned());
-    let rollout = reading.fleet.as_mut().unwrap().rollout.as_mut().unwrap();
+    let Observed::Known(Some(rollout)) = &mut reading.fleet.as_mut().unwrap().rollout else {
+        panic!("no rollout")
+    };
     rollout.skipped = vec!["db-1".to_owned()];
     let drift = crate::report::drift::Drift::Known(Default::default());
     let status = crate::report::reading::ReadingReport::of(

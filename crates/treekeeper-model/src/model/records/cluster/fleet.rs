@@ -81,6 +81,22 @@ impl super::ClusterReading {
         faults
     }
 
+    /// Returns the faults of the rollout, and the damaged roster entries of online hosts. They do not hide whether the
+    /// hosts have converged, but which hosts go first or are drained.
+    pub fn rollout_faults(&self) -> Vec<&RecordFault> {
+        let Some(Fleet { roster, rollout, .. }) = &self.fleet else {
+            return Vec::new();
+        };
+        let online = self
+            .hosts
+            .iter()
+            .filter_map(|host| roster.partial()?.get(&host.name)?.fault());
+        online
+            .filter(|fault| !fault.is_denied())
+            .chain(rollout.fault())
+            .collect()
+    }
+
     /// Returns the hosts that went offline while they deployed a commit, and are not drained.
     pub fn vanished_hosts<'a>(&'a self, commit: &'a str) -> impl Iterator<Item = &'a String> {
         let roster = self.fleet.iter().flat_map(Fleet::entries);
@@ -194,9 +210,12 @@ impl Rollout {
             .collect()
     }
 
-    /// Parses the znode's data; `None` if they are damaged.
-    pub fn new(data: &[u8]) -> Option<Rollout> {
-        serde_json::from_slice(data).ok()
+    /// Parses the data of the znode, if it exists.
+    pub fn observed(data: Option<&[u8]>) -> Observed<Option<Rollout>> {
+        match data {
+            Some(data) => Observed::<Rollout>::parse(ROLLOUT_PATH, data).map(|rollout| Some(rollout.clone())),
+            None => Observed::Known(None),
+        }
     }
 
     /// Returns the node's bytes.
@@ -216,7 +235,7 @@ pub struct Fleet {
     /// By name, safe to print as in [`super::Host`].
     pub roster: Observed<BTreeMap<String, Observed<RosterEntry>>>,
     /// The last rollout, if its znode exists.
-    pub rollout: Option<Rollout>,
+    pub rollout: Observed<Option<Rollout>>,
     /// The data version of the rollout's znode, if it exists.
     pub rollout_version: Option<DataVersion>,
 }
@@ -237,13 +256,15 @@ impl Fleet {
             Some(id) => Observed::Known(live.children(id).map(entry).collect()),
         };
 
-        let rollout = find(ROLLOUT_PATH)
-            .map(|node| live.content(node))
-            .filter(|node| !node.is_unread());
+        let (rollout, rollout_version) = match find(ROLLOUT_PATH).map(|id| live.content(id)) {
+            None => (Observed::Known(None), None),
+            Some(node) if node.is_unread() => (RecordFault::denied(ROLLOUT_PATH).into(), None),
+            Some(node) => (Rollout::observed(Some(&node.data)), Some(node.version)),
+        };
         Fleet {
             roster,
-            rollout: rollout.and_then(|node| Rollout::new(&node.data)),
-            rollout_version: rollout.map(|node| node.version),
+            rollout,
+            rollout_version,
         }
     }
 
@@ -254,7 +275,7 @@ impl Fleet {
             .map(|(name, entry)| (name, Observed::Known(entry)));
         Fleet {
             roster: Observed::Known(entries.collect()),
-            rollout: None,
+            rollout: Observed::Known(None),
             rollout_version: None,
         }
     }
@@ -311,9 +332,12 @@ mod tests {
             skipped: Vec::new(),
             ..Rollout::default()
         };
-        assert_eq!(Rollout::new(&rollout.to_bytes()).as_ref(), Some(&rollout));
+        assert_eq!(
+            Rollout::observed(Some(&rollout.to_bytes())),
+            Observed::Known(Some(rollout.clone()))
+        );
         assert!(rollout.is_of(&ClusterVersion::Text(Text::from("1"))));
         assert!(!rollout.is_of(&ClusterVersion::Stop));
-        assert_eq!(Rollout::new(b"[]x"), None);
+        assert!(Rollout::observed(Some(b"[]x")).fault().is_some());
     }
 }

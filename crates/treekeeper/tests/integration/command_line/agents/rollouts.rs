@@ -189,3 +189,28 @@ fn a_host_that_loses_its_session_keeps_its_slot_until_its_deploy_ends() {
         wait("the version", || host(&scene, name)["version"] == version);
     }
 }
+
+#[test]
+fn no_host_deploys_while_the_rollout_is_damaged() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let version = scene.session.json("/hosts")["version"].clone();
+    scene.session.create("/treekeeper/rollout", b"damaged");
+    let _running = agent(&scene, "web-1", "true", "");
+    wait("the host to wait", || host(&scene, "web-1")["state"] == "waiting");
+    assert_ne!(host(&scene, "web-1")["version"], version);
+
+    scene.session.delete("/treekeeper/rollout");
+    wait("the deploy", || host(&scene, "web-1")["version"] == version);
+}
+
+#[test]
+fn the_damaged_roster_entry_of_an_online_host_is_named() {
+    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    scene
+        .session
+        .create("/hosts/web-1", scene.session.text("/hosts").as_bytes());
+    scene.session.create("/treekeeper/roster", b"");
+    scene.session.create("/treekeeper/roster/web-1", b"damaged");
+    let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(8).stdout;
+    assert!(status.contains("/treekeeper/roster/web-1"), "{status}");
+}

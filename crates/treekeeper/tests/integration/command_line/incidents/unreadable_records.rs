@@ -7,7 +7,8 @@ use super::unreadable_hosts::{hide, reveal};
 use crate::support::commands::desk::{get, state};
 use crate::support::fleet::Fleet;
 
-const RECORDS: [&str; 10] = [
+const RECORDS: [&str; 11] = [
+    "/treekeeper/rollout",
     "/treekeeper/state",
     "/treekeeper/roots",
     "/hosts/web-1",

@@ -68,6 +68,10 @@ pub(super) fn add_gates(
         Err(fault) => return Err(fault.into()),
     };
 
+    if !grants.force {
+        gates.unrepairable = ledger.why_unrepairable();
+    }
+
     match (trigger, &evidence.rules.stage) {
         // A promotion lifts the rejection of its commit.
         (Trigger::Promotion(_), _) => {}

@@ -64,6 +64,21 @@ impl Ledger {
         })
     }
 
+    /// Returns why the files of the cluster's commit must not be written again, if an application has refused them and
+    /// no rollback was possible. The drift is then the restored backup, or an operator's fix.
+    pub fn why_unrepairable(&self) -> Option<String> {
+        let verdict = self.current_verdict()?;
+        let is_refused = verdict.state == VerdictState::Failed
+            && verdict.refusal().is_some()
+            && verdict.no_rollback.is_some();
+        is_refused.then(|| {
+            format!(
+                "reverting the drift would bring back the refused files of {:.12}",
+                verdict.commit
+            )
+        })
+    }
+
     /// Returns the newest earlier commit that needed no reload, or whose reload has succeeded.
     pub fn last_loaded(&self) -> Option<&Revision> {
         let mut earlier = self.rollback_candidates()?.iter();

@@ -24,6 +24,8 @@ pub struct Admission {
     pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
+    /// Why a repair of the deployed commit is refused.
+    pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.
     pub closed: Option<(String, LiftBlocker)>,
     /// For a preview: the author, the time and the reason of a stored stop that the sync would apply first.
@@ -65,7 +67,13 @@ impl Admission {
             };
         }
         if current.as_ref() == Some(commit) {
-            return None;
+            return match (&self.unrepairable, intent) {
+                (Some(why), Intent::Repair) => Some(Withheld {
+                    lift: LiftBlocker::FailedCommit,
+                    ..refused(why)
+                }),
+                _ => None,
+            };
         }
         if intent != Intent::Rollback {
             let closed = self.closed.as_ref().map(|(why, lift)| Withheld {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::mem::take;
 
 use super::{Mode, Operation, OperationStep, Request};
-use crate::model::LiveTree;
+use crate::model::{Intent, LiveTree};
 use crate::plan::Plan;
-use crate::solr::{ChangedConfigsets, PlanEffect, Znodes};
+use crate::solr::{ChangedConfigsets, CheckRules, PlanEffect, Znodes};
 
 /// A plan that waits for Solr's collections, and the result of checking them.
 #[derive(Debug, Default)]
@@ -40,8 +40,12 @@ impl Operation {
 
     /// Checks the plan against the collections, and asks Solr for its failed cores if a reload will follow.
     pub(super) fn collections_read(&mut self, read: &Znodes) -> Request {
-        let generation = self.cluster.state.state().map_or(0, |state| state.generation);
-        let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
+        let rules = CheckRules {
+            generation: self.cluster.state.state().map_or(0, |state| state.generation),
+            removable: &self.options.removable_configsets,
+            automatic: self.context.follow_ups.reloads_solr && self.is_followed_up(),
+            goes_back: self.options.policy.intent == Intent::Rollback || self.restored().is_some(),
+        };
         let ConfigsetState {
             changed,
             effect,
@@ -50,13 +54,7 @@ impl Operation {
         else {
             unreachable!("collections are read for a plan")
         };
-        *effect = take(changed).effect(
-            live,
-            read,
-            generation,
-            &self.options.removable_configsets,
-            automatic,
-        );
+        *effect = take(changed).effect(live, read, &rules);
         self.receipt.reloads.clone_from(&effect.needed);
         for warning in effect.warnings.drain(..) {
             self.receipt.warn_once(warning);

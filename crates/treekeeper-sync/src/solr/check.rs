@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
-use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, NeededReload};
+use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
 use super::files::Files;
 use crate::model::follow_up::Reload;
 use crate::model::{LiveTree, ZnodePath, printable};
@@ -25,6 +25,18 @@ pub struct PlanEffect {
     pub rewrites: Vec<Rewrite>,
     /// The changes that Solr may not load; safe to print.
     pub warnings: Vec<String>,
+}
+
+/// The terms on which a plan is checked.
+pub struct CheckRules<'a> {
+    /// The generation of the cluster's state.
+    pub generation: u64,
+    /// The names of the configsets that may lose essential files.
+    pub removable: &'a [String],
+    /// Whether treekeeper reloads the collections.
+    pub automatic: bool,
+    /// Whether the plan is a rollback or a restore.
+    pub goes_back: bool,
 }
 
 /// The znodes that the check of a plan needs.
@@ -66,16 +78,14 @@ impl ChangedConfigsets {
         })
     }
 
-    /// Returns the effect on the collections that were `read`. The configsets in `removable` may lose essential files,
-    /// and reloads are owed only if they are `automatic`.
-    pub fn effect(
-        self,
-        live: &LiveTree,
-        read: &Znodes,
-        generation: u64,
-        removable: &[String],
-        automatic: bool,
-    ) -> PlanEffect {
+    /// Returns the effect on the collections that were `read`.
+    pub fn effect(self, live: &LiveTree, read: &Znodes, rules: &CheckRules<'_>) -> PlanEffect {
+        let CheckRules {
+            generation,
+            removable,
+            automatic,
+            goes_back,
+        } = *rules;
         let mut effect = PlanEffect::default();
         let mut clouds = BTreeMap::new();
         for configset in self.0 {
@@ -104,8 +114,13 @@ impl ChangedConfigsets {
                 continue;
             }
 
-            if let Some(loses) = configset.loses {
-                if !removable.iter().any(|name| name == path.name()) {
+            let is_removable = removable.iter().any(|name| name == path.name());
+            let converts_again = !is_removable && !goes_back && files.reverts_conversion();
+            if let Some(loses) = configset
+                .loses
+                .or(converts_again.then_some(EssentialFile::ManagedSchema))
+            {
+                if !is_removable {
                     effect.broken.push(BrokenConfigset {
                         configset: path,
                         loses,

@@ -34,6 +34,8 @@ pub struct Configset {
 pub enum EssentialFile {
     Config,
     Schema,
+    /// The schema that Solr has converted from `schema.xml`. Solr would convert it again, but may then load a cached one.
+    ManagedSchema,
 }
 
 /// The collections that use a configset.
@@ -142,6 +144,7 @@ impl fmt::Display for EssentialFile {
         formatter.write_str(match self {
             EssentialFile::Config => CONFIG_FILE,
             EssentialFile::Schema => "a schema",
+            EssentialFile::ManagedSchema => "its managed schema",
         })
     }
 }

@@ -131,6 +131,12 @@ impl Files<'_> {
         warnings
     }
 
+    /// Returns whether the plan reverts Solr's conversion of `schema.xml`.
+    pub fn reverts_conversion(&self) -> bool {
+        let original = self.before("schema.xml.bak").or(self.before(CLASSIC_SCHEMA));
+        original.is_some() && self.conversion_warning().is_some()
+    }
+
     /// Warns if the plan deletes the managed schema so that Solr creates it again, at versions that it may have cached.
     fn conversion_warning(&self) -> Option<String> {
         let mut changes = SCHEMA_FILES

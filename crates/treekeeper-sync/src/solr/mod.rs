@@ -23,7 +23,7 @@ mod tests;
 pub use api::{Nodes, Unanswered, core_status, failed_before};
 pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
-pub use check::{ChangedConfigsets, PlanEffect, Reads, Znodes};
+pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
 pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};
 pub use judge::Evidence;

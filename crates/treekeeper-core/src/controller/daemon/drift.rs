@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};
+use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection, WatchError, WatchedChanges, Watches};
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
@@ -68,12 +69,27 @@ impl<P: Process> Daemon<P> {
             HealMode::Requested(_) => Backlog::Run,
             HealMode::Automatic(_) | HealMode::Off => Backlog::LeftToWatcher,
         };
+        let is_requested = matches!(healing, HealMode::Requested(_));
         let bounds = self.bounds(healing, &receipt, &drift);
         self.found(drift.clone()).await;
         if let Some(bounds) = bounds.filter(|_| drift.is_found()) {
-            heals = self
-                .heal(&bounds, &deployed, &receipt, backlog, link, cancel)
-                .await?;
+            match self
+                .known
+                .reading()
+                .and_then(|reading| reading.ledger()?.why_unrepairable())
+            {
+                Some(why) if is_requested => {
+                    return Err(Problem::refused(why)
+                        .with_code(Code::FAILED_COMMIT)
+                        .with_hint("push a fix"));
+                }
+                Some(why) => self.known.heal_failure = Some(why),
+                None => {
+                    heals = self
+                        .heal(&bounds, &deployed, &receipt, backlog, link, cancel)
+                        .await?
+                }
+            }
         }
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
             let left = Drift::measured(&self.measure(&deployed, None, link, cancel).await);

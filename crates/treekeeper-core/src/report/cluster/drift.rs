@@ -116,7 +116,7 @@ impl Drift {
 
     /// Describes the drift and the command that repairs it. `revision` is the deployed commit if a sync would choose
     /// another.
-    pub(crate) fn reported(&self, revision: Option<&Revision>, is_stopped: bool) -> String {
+    pub(crate) fn reported(&self, revision: Option<&Revision>, is_repair_refused: bool) -> String {
         let repair = match self {
             Drift::Known(_) if !self.is_found() => return "none".to_owned(),
             Drift::Unknown(_) => String::new(),
@@ -124,7 +124,7 @@ impl Drift {
             Drift::Known(counts) if counts.create + counts.set + counts.delete == 0 => {
                 "; `treekeeper diff` shows the ACLs".to_owned()
             }
-            Drift::Known(_) if is_stopped => "; `treekeeper diff` shows it".to_owned(),
+            Drift::Known(_) if is_repair_refused => "; `treekeeper diff` shows it".to_owned(),
             Drift::Known(_) => {
                 let revision = revision.map(|commit| format!(" --revision {commit:.12}"));
                 format!(

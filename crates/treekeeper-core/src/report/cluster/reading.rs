@@ -311,7 +311,13 @@ impl ReadingReport {
             let revision = cluster.current().filter(|_| is_behind || cluster.pin().is_some());
             lines.push(format!(
                 "drift     {}",
-                self.drift.reported(revision.as_ref(), self.stopped)
+                self.drift.reported(
+                    revision.as_ref(),
+                    self.stopped
+                        || self
+                            .ledger()
+                            .is_some_and(|ledger| ledger.why_unrepairable().is_some())
+                )
             ));
         }
         lines.extend(branch);

@@ -212,7 +212,7 @@ impl Observations {
     }
 
     /// Returns the last reading.
-    pub(super) fn reading(&self) -> Option<&ReadingReport> {
+    pub(crate) fn reading(&self) -> Option<&ReadingReport> {
         self.cluster.as_ref().map(|(reading, _)| reading)
     }
 

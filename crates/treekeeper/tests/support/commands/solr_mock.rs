@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use serde_json::{Value, json};
 
 use super::scene::Scene;
+use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Output;
 
@@ -134,6 +135,21 @@ impl Shop {
             .collect::<Vec<_>>()
             .join("\n")
             .replace(self.url.trim_end_matches("/solr"), "URL")
+    }
+
+    /// Starts a daemon, and returns it with its address.
+    pub fn serve(&self, more: &[&str]) -> (Foreground, String) {
+        let arguments = [&["serve", "--listen", "127.0.0.1:0", "--poll", "1s"], more].concat();
+        let mut daemon = Foreground::start_with_messages(&self.scene.treekeeper, &arguments);
+        let line = daemon.line_with("treekeeper serves");
+        let address = line
+            .split("http://")
+            .nth(1)
+            .unwrap()
+            .split(['/', ' '])
+            .next()
+            .unwrap();
+        (daemon, address.trim().to_owned())
     }
 
     pub fn node(&self) -> MutexGuard<'_, Node> {

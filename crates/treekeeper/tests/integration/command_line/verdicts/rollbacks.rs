@@ -4,6 +4,7 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
+use crate::support::commands::desk::state;
 use crate::support::commands::solr_mock::{BAD, Shop};
 use crate::support::fleet::Fleet;
 
@@ -71,6 +72,19 @@ fn a_refused_first_commit_has_its_backup_restored() {
     );
     assert_eq!(shop.loaded(), "<config/>");
     assert_eq!(shop.scene.session.text("/configs/shop/old.txt"), "old");
+
+    // Nothing brings the refused files back.
+    assert!(!shop.said("status", 0).contains("--repair"));
+    assert!(shop.said("sync --repair", 3).contains("refused files"));
+    shop.run("resume --heal").expect(0);
+    let (_daemon, address) = shop.serve(&["--drift", "heal"]);
+    wait("the withheld heal", || {
+        state(&address)["problems"].to_string().contains("refused files")
+    });
+    assert_eq!(
+        shop.scene.session.text("/configs/shop/solrconfig.xml"),
+        "<config/>"
+    );
 }
 
 /// Returns a cluster that has deployed two commits, with their ids.

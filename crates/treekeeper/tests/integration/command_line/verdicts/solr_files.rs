@@ -177,7 +177,16 @@ fn a_schema_that_solr_has_rewritten_gets_warnings() {
     scene
         .session
         .create("/configs/shop/managed-schema.xml", b"<schema/>");
-    assert!(run(&scene, "sync --repair").contains("Solr converts schema.xml again"));
+    scene.session.create("/collections", b"");
+    scene
+        .session
+        .create("/collections/shop", br#"{"configName": "shop"}"#);
+    assert!(
+        scene
+            .refusal(&["sync", "--repair"], 3)
+            .contains("without its managed schema")
+    );
+    assert!(run(&scene, "sync --repair --remove-configset shop").contains("Solr converts schema.xml again"));
 
     edit("managed-schema.xml", "<one/>");
     scene

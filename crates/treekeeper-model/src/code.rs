@@ -181,6 +181,8 @@ codes! {
     CONFLICT_IN_DATA = "TK0584";
     /// A glob with a wildcard of another program.
     UNSUPPORTED_WILDCARD = "TK0585";
+    /// A Solr handler names a field or an update chain that its configset lacks.
+    CONTRADICTORY_CONFIGSET = "TK0586";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.
@@ -239,6 +241,8 @@ codes! {
     RELOAD_OWED = "TK1029";
     /// The plan deletes an essential file of a configset that Solr uses.
     CONFIGSET_IN_USE = "TK1030";
+    /// A schema change would break the index of a Solr collection.
+    BREAKS_INDEX = "TK1031";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

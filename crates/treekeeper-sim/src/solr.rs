@@ -168,6 +168,10 @@ impl Nodes for Solr {
         Duration::from_secs(60)
     }
 
+    fn checks_handlers(&self) -> bool {
+        false
+    }
+
     async fn get(
         &self,
         &node: &usize,

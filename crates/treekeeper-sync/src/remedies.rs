@@ -120,6 +120,7 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
             of_acls(lift, typed)
         }
         (LiftBlocker::Configset(path), _) => configset_in_use(path.name(), command),
+        (LiftBlocker::Reindex(path), _) => reindex(path.name(), typed),
         (LiftBlocker::FirstSync(roots), _) => first_sync(roots, command),
         (LiftBlocker::DeleteBudget(planned), _) => delete_budget(*planned, command),
     }
@@ -192,6 +193,14 @@ fn configset_in_use(name: &str, command: Command) -> String {
     };
     let name = shell_word(&printable(name));
     format!("{first}; to delete the files anyway, add `--remove-configset {name}`{to}")
+}
+
+fn reindex(name: &str, typed: &str) -> String {
+    format!(
+        "commit the schema as a new configset, index into a new collection, and switch an alias to it; \
+         or run `{typed} --allow-reindex {}`, and then rebuild the index",
+        shell_word(&printable(name))
+    )
 }
 
 fn of_acls(lift: &LiftBlocker, typed: &str) -> String {

@@ -229,7 +229,8 @@ impl Driver<'_> {
             Request::ReadCollections(reads) => {
                 Answer::Collections(read_for_plan(session, reads).await?.into())
             }
-            Request::ListFailedCores => Answer::FailedCores(self.failed_cores().await?),
+            Request::ReadIndexes(query) => Answer::Indexes(self.solr()?.indexes(query).await),
+            Request::ReadBaseline(probes) => Answer::Baseline(self.solr()?.baseline(probes).await?),
             Request::Survey(scope) => Answer::Surveyed(Box::new(zk::survey(session, scope).await?)),
             Request::ReadAcls(paths) => Answer::Acls(zk::found_acls(session, &paths).await?),
             Request::Approve(approval) => approve(&approval).await,
@@ -440,11 +441,10 @@ impl Driver<'_> {
         read
     }
 
-    async fn failed_cores(&mut self) -> Result<BTreeSet<String>, Failure> {
-        match &self.solr {
-            Some(solr) => solr.failed_before().await,
-            None => Ok(BTreeSet::new()),
-        }
+    fn solr(&mut self) -> Result<&Solr, Failure> {
+        self.solr
+            .as_ref()
+            .ok_or_else(|| Failure::new("the machine configuration has no [solr]"))
     }
 
     fn git(&mut self) -> Result<&mut GitThread, Failure> {

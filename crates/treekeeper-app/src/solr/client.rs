@@ -1,7 +1,7 @@
 //! The HTTP client for the configured Solr nodes.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use hyper::Method;
 use hyper::body::Bytes;
@@ -9,10 +9,14 @@ use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::Runtime;
 use treekeeper_core::operation::Failure;
-use treekeeper_core::solr::{self, Nodes, Response, Unanswered};
+use treekeeper_core::solr::{self, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
 
 use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use crate::runtime::Tokio;
+
+/// How long polls repeat a complete answer about indexes, and an incomplete one.
+const COMPLETE_AGE_MAX: Duration = Duration::from_secs(10 * 60);
+const INCOMPLETE_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// The configured nodes of a SolrCloud.
 #[derive(Clone)]
@@ -26,6 +30,16 @@ pub struct Solr {
     pub parallel: usize,
     /// How long the reload of one collection may take.
     pub timeout: Duration,
+    pub checks_handlers: bool,
+    /// The last answer to a daemon's poll.
+    pub polled: Arc<Mutex<Option<PolledIndexes>>>,
+}
+
+/// An answer about indexes that later polls of the same commit repeat.
+pub struct PolledIndexes {
+    query: IndexQuery,
+    indexes: Indexes,
+    until: Instant,
 }
 
 /// The credentials for requests, and the certificate authorities that verify the servers.
@@ -60,15 +74,43 @@ impl Solr {
             .await
     }
 
-    /// Returns the cores that fail to load, on the nodes that respond.
+    /// Returns the fields that the segments of collections hold.
+    pub async fn indexes(&self, query: IndexQuery) -> Indexes {
+        let polled = || self.polled.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(last) = &*polled()
+            && last.query == query
+            && Instant::now() < last.until
+        {
+            return last.indexes.clone();
+        }
+
+        let indexes = solr::read_indexes(self, &query).await;
+        let mut repeated = indexes.clone();
+        repeated.is_repeated = true;
+        let until = Instant::now()
+            + if indexes.is_complete() {
+                COMPLETE_AGE_MAX
+            } else {
+                INCOMPLETE_AGE_MAX
+            };
+        // The polls must not contradict what an operator's plan has just seen.
+        *polled() = query.polled.is_some().then_some(PolledIndexes {
+            query,
+            indexes: repeated,
+            until,
+        });
+        indexes
+    }
+
+    /// Returns the cores that fail to load, and those of the handlers that answer.
     ///
     /// # Errors
     /// Fails if the credentials cannot be read, since no reload could succeed then.
-    pub async fn failed_before(&self) -> Result<BTreeSet<String>, Failure> {
+    pub async fn baseline(&self, probes: Vec<Probe>) -> Result<Baseline, Failure> {
         if let Err(why) = &self.login {
             return Err(Failure::new(why).with_code(Code::CONFIGURATION));
         }
-        Ok(solr::failed_before(self).await)
+        Ok(solr::baseline(self, probes).await)
     }
 }
 
@@ -85,6 +127,10 @@ impl Nodes for Solr {
 
     fn timeout(&self) -> Duration {
         self.timeout
+    }
+
+    fn checks_handlers(&self) -> bool {
+        self.checks_handlers
     }
 
     async fn get(

@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_core::exchange::Client;
 use treekeeper_core::model::{ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
-use treekeeper_core::solr::{Nodes, core_status};
+use treekeeper_core::solr::{Nodes, Probe, QUERY_DENIED, core_status};
 
 use super::client::Solr;
 use crate::http::Address;
@@ -58,6 +58,9 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 "see that node's log for the cause",
             ));
         }
+        if listed_nodes.is_empty() && solr.checks_handlers {
+            findings.extend(query_finding(solr, url, node.collection).await);
+        }
         listed_nodes.insert(node.name);
     }
     let unlisted: Vec<_> = unlisted
@@ -96,11 +99,32 @@ async fn health_finding(solr: &Solr) -> Option<Finding> {
     })
 }
 
+/// Checks that the login may send the queries that test the search handlers.
+async fn query_finding(solr: &Solr, url: &Address, collection: Option<String>) -> Option<Finding> {
+    let probe = Probe {
+        collection: collection?,
+        handler: "/select".to_owned(),
+    };
+    let is_denied = probe.is_plain() && probe.send(solr, url).await.is_err_and(|why| why == QUERY_DENIED);
+    is_denied.then(|| {
+        Finding::warning(
+            SUBJECT,
+            format!(
+                "the login may not query {}, so search handlers are not checked after a reload",
+                probe.collection
+            ),
+            "grant the user of [solr] the permission `read`, or set `check_handlers = false`",
+        )
+    })
+}
+
 /// A Solr node as it describes itself.
 struct Node {
     name: String,
     version: String,
     failed_cores: Vec<String>,
+    /// Any collection of its cluster.
+    collection: Option<String>,
     /// Its connection string.
     zookeeper: String,
 }
@@ -112,13 +136,14 @@ impl Node {
         let collections = solr
             .get(url, "/admin/collections", &[("action", "LIST")], REQUEST_MAX)
             .await?;
-        collections
+        let listing = collections
             .body()
             .map_err(|why| format!("the Collections API of {url} {why}"))?;
         let response = solr.get(url, "/admin/info/system", &[], REQUEST_MAX).await?;
         let system = response.body().map_err(of_node)?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();
         Ok(Node {
+            collection: listing["collections"][0].as_str().map(str::to_owned),
             failed_cores: failed.into_keys().collect(),
             name: text(&system["node"]),
             version: text(&system["lucene"]["solr-spec-version"]),

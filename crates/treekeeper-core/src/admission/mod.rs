@@ -131,6 +131,7 @@ fn clear(
         ..
     } = evidence;
     let mut clearance = Clearance::ungated(request);
+    clearance.gates.is_poll = trigger.is_poll();
     let mut writes = Vec::new();
 
     // An operator's repair reverts all drift, as a requested heal does.

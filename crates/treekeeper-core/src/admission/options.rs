@@ -32,6 +32,7 @@ pub fn sync_request(
             prune_roots: overrides.prune_roots,
             allow_delete: overrides.allow_delete,
         },
+        reindexed_configsets: overrides.allow_reindex.clone(),
         removable_configsets: overrides.remove_configset.clone(),
         take_over: take_over.collect::<Result<_, _>>()?,
         revision,

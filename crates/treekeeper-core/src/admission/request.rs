@@ -20,6 +20,8 @@ pub struct SyncRequest {
     pub take_over: Vec<ZnodePath>,
     /// Names of configsets that may be deleted although Solr uses them.
     pub removable_configsets: Vec<String>,
+    /// Names of configsets whose schema may change although that breaks an index.
+    pub reindexed_configsets: Vec<String>,
     /// A commit, tag or branch instead of the branch's tip.
     pub revision: Option<String>,
     /// Runs the server check on a plan that is not applied.

@@ -68,6 +68,7 @@ pub(super) fn add_gates(
         Err(fault) => return Err(fault.into()),
     };
 
+    gates.last_loaded = ledger.loaded_before_incident().cloned();
     if !grants.force {
         gates.unrepairable = ledger.why_unrepairable();
     }

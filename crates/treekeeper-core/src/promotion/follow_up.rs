@@ -79,6 +79,16 @@ impl Ledger {
         })
     }
 
+    /// Returns [`Ledger::last_loaded`] if the cluster's commit has failed, or is not known to be loaded.
+    pub fn loaded_before_incident(&self) -> Option<&Revision> {
+        let verdict = self.current_verdict()?;
+        if verdict.is_unloaded || verdict.is_rejected() {
+            self.last_loaded()
+        } else {
+            None
+        }
+    }
+
     /// Returns the newest earlier commit that needed no reload, or whose reload has succeeded.
     pub fn last_loaded(&self) -> Option<&Revision> {
         let mut earlier = self.rollback_candidates()?.iter();

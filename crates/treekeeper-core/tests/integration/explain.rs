@@ -150,7 +150,12 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
                 rules: &Rules::default(),
                 read: &mut |_| None,
             };
-            found.extend(files.diagnostics(checks.content_warnings(&desired, SecretNames::built_in())));
+            let mut findings = checks.content_warnings(&desired, SecretNames::built_in());
+            findings.extend(treekeeper_core::solr::contradictions(
+                &desired,
+                SecretNames::built_in(),
+            ));
+            found.extend(files.diagnostics(findings));
             found.extend(checks.idle(&desired));
             found.extend(
                 ignored
@@ -255,6 +260,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::OtherCluster(_) => "other-cluster",
         Blocker::Drift(_) => "drift",
         Blocker::Conflict(_) => "conflict",
+        Blocker::BreaksIndex(_) => "breaks-index",
         Blocker::NoBackup { .. } => "no-backup",
         Blocker::Vetoed { .. } => "before-sync",
         Blocker::Acl { .. } => "acl-rule",
@@ -286,6 +292,17 @@ fn every_refusal_is_explained_in_its_own_words() {
                 collections: vec!["products".to_owned()],
                 unknown: Vec::new(),
             },
+        }),
+        Blocker::BreaksIndex(treekeeper_core::solr::SchemaFinding {
+            configset: "/configs/shop".to_owned(),
+            kind: treekeeper_core::solr::FindingKind::Index,
+            fields: Vec::new(),
+            change: String::new(),
+            collections: Vec::new(),
+            blocks: true,
+            message: "price: pint -> plong. products holds this field, so Solr would refuse new documents \
+                      and fail queries on it."
+                .to_owned(),
         }),
         Blocker::NoBackup {
             znodes: 3,

@@ -74,6 +74,8 @@ pub enum LiftBlocker {
     Backup,
     /// A configset that a Solr collection uses.
     Configset(ZnodePath),
+    /// A configset whose new schema would break an index.
+    Reindex(ZnodePath),
     /// A command of `[[before_sync]]`.
     Veto,
     /// The commit has failed in this cluster.

@@ -189,6 +189,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             Blocker::Pinned { .. }
             | Blocker::Protected { .. }
             | Blocker::ConfigsetInUse(_)
+            | Blocker::BreaksIndex(_)
             | Blocker::OtherCluster(_)
             | Blocker::NoFiles { .. }
             | Blocker::Drift(_)

@@ -22,7 +22,7 @@ use treekeeper_core::operation::{
     Request, Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
-use treekeeper_core::solr::{Znodes, failed_before};
+use treekeeper_core::solr::{Znodes, baseline, read_indexes};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;
@@ -226,7 +226,8 @@ impl Driver<'_> {
                 tree: self.drive.solr.znodes(),
                 with_deletions: Default::default(),
             })),
-            Request::ListFailedCores => Answer::FailedCores(failed_before(&*self.drive.solr).await),
+            Request::ReadIndexes(query) => Answer::Indexes(read_indexes(&*self.drive.solr, &query).await),
+            Request::ReadBaseline(probes) => Answer::Baseline(baseline(&*self.drive.solr, probes).await),
             Request::Approve(_) => Answer::Done,
             Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),

@@ -37,6 +37,10 @@ pub struct XmlElement {
     pub name: String,
     pub attributes: BTreeMap<String, String>,
     pub text: String,
+    /// The offset of the start tag.
+    pub at: usize,
+    /// The number of its child elements, each of which follows with its descendants.
+    pub children: usize,
 }
 
 /// Returns the contents of a document or a fragment; `None` if it is neither.
@@ -63,6 +67,8 @@ fn contents(text: &str) -> Option<XmlContents> {
         .map(|node| XmlElement {
             namespace: node.tag_name().namespace().map(str::to_owned),
             name: node.tag_name().name().to_owned(),
+            at: node.range().start,
+            children: node.children().filter(|child| child.is_element()).count(),
             attributes: node
                 .attributes()
                 .map(|it| (it.name().to_owned(), it.value().to_owned()))

@@ -21,6 +21,8 @@ pub struct Overrides {
     // A leader of an earlier release refuses a field that it does not know.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remove_configset: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allow_reindex: Vec<String>,
     pub prune_roots: bool,
     pub repair: bool,
     pub on_drift: Option<OnDrift>,
@@ -91,6 +93,12 @@ impl fmt::Display for Overrides {
             self.on_drift
                 .map(|mode| format!(", on drift: {}", mode.into_str())),
         );
+        for name in &self.allow_reindex {
+            words.push(format!(
+                ", allowing a reindex of {}",
+                crate::model::printable(name)
+            ));
+        }
         if !self.take_over.is_empty() {
             words.push(format!(", taking over {}", listed(&self.take_over, NAMED_MAX)));
         }

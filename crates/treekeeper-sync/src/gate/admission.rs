@@ -24,6 +24,10 @@ pub struct Admission {
     pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
+    /// The last commit that Solr has loaded, if the deployed one has failed or was not loaded.
+    pub last_loaded: Option<Revision>,
+    /// Whether a daemon polls, which need not ask Solr again about a commit that is blocked.
+    pub is_poll: bool,
     /// Why a repair of the deployed commit is refused.
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.

@@ -8,7 +8,7 @@ use crate::model::remedy::{LiftBlocker, Remedy};
 use crate::model::{ClusterVersion, Revision, ZnodePath, printable};
 use crate::plan::acls::AclFault;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
-use crate::solr::BrokenConfigset;
+use crate::solr::{BrokenConfigset, SchemaFinding};
 
 /// A reason why a sync may not continue. `Display` describes it, and [`Blocker::remedy`] returns the way to lift it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -120,6 +120,9 @@ pub enum Blocker {
     /// The plan would break a Solr collection.
     #[error("{0}")]
     ConfigsetInUse(BrokenConfigset),
+    /// The plan changes a Solr schema so that an index would refuse documents, or misread them.
+    #[error("{}", _0.message)]
+    BreaksIndex(SchemaFinding),
     /// The plan deletes more than the policy allows.
     #[error("{0}")]
     TooManyDeletes(OverBudget),
@@ -228,6 +231,7 @@ impl Blocker {
             Blocker::Protected { .. } => Code::PROTECTED,
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
+            Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
             Blocker::NoFiles { .. } => Code::NO_FILES,
         }
     }
@@ -275,6 +279,7 @@ impl Blocker {
             | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::BreaksIndex(finding) => LiftBlocker::Reindex(ZnodePath::spelled(&finding.configset)),
             Blocker::NoFiles { .. } => LiftBlocker::NoFiles,
             Blocker::OtherCluster(nested) => LiftBlocker::OtherCluster(nested.root.clone()),
             Blocker::Protected { protection, .. } => LiftBlocker::Protection(protection.protected_by),

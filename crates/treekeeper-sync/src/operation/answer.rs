@@ -2,7 +2,6 @@
 //!
 //! Answers are plain data: the operation decides how to react to them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Denial, Failure, LockHeld, Store, Survey};
@@ -58,8 +57,10 @@ pub enum Answer {
     Observed(Box<LiveTree>),
     /// Answers `ReadCollections`.
     Collections(Box<crate::solr::Znodes>),
-    /// Answers `ListFailedCores` with the failed cores of the Solr nodes that responded.
-    FailedCores(BTreeSet<String>),
+    /// Answers `ReadIndexes`.
+    Indexes(crate::solr::Indexes),
+    /// Answers `ReadBaseline`.
+    Baseline(crate::solr::Baseline),
     /// Answers `Survey`.
     Surveyed(Box<Survey>),
     /// Answers `ReadAcls`, in the order of the request.

@@ -34,13 +34,7 @@ impl Operation {
         let mut blockers = protected(&plan);
         blockers.extend(self.losses(&plan));
         blockers.extend(drift);
-        blockers.extend(
-            self.configsets
-                .effect
-                .broken
-                .drain(..)
-                .map(Blocker::ConfigsetInUse),
-        );
+        blockers.extend(self.configset_blockers());
         blockers.extend(self.acl_blockers());
         self.warn_of_masked_acls(&plan);
         blockers.extend(self.backup_blocker());
@@ -51,7 +45,7 @@ impl Operation {
             }
             Mode::DryRun | Mode::Apply if !blockers.is_empty() => self.refuse(blockers),
             Mode::DryRun => self.end_planned(now),
-            Mode::Apply => self.approve(&plan),
+            Mode::Apply => self.ask_solr_before_write(&plan),
         }
     }
 

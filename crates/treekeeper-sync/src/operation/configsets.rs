@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
-use super::{Mode, Operation, OperationStep, Request};
+use super::{Operation, OperationStep, Request};
+use crate::gate::Blocker;
 use crate::model::{Intent, LiveTree};
 use crate::plan::Plan;
-use crate::solr::{ChangedConfigsets, CheckRules, PlanEffect, Znodes};
+use crate::solr::{Baseline, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes};
 
 /// A plan that waits for Solr's collections, and the result of checking them.
 #[derive(Debug, Default)]
@@ -14,6 +15,8 @@ pub(super) struct ConfigsetState {
     waiting: Option<(Plan, Box<LiveTree>)>,
     changed: ChangedConfigsets,
     pub(super) effect: PlanEffect,
+    /// Whether the findings rest on an earlier answer of Solr.
+    is_repeated: bool,
 }
 
 impl Operation {
@@ -21,12 +24,18 @@ impl Operation {
     pub(super) fn check_configsets(&mut self, plan: Plan, live: Box<LiveTree>) -> Request {
         self.configsets = ConfigsetState::default();
         self.receipt.reloads.clear();
+        self.receipt.schema_findings.clear();
         if self.options.is_comparison {
             return self.check_acls(plan, live);
         }
 
         let changed = ChangedConfigsets::of(&plan, &live);
         let Some(reads) = changed.reads(&live).filter(|_| self.redaction.is_none()) else {
+            if let Some(desired) = &self.files.desired {
+                let deployed = self.deployed_tree().map(|tree| &**tree);
+                self.receipt.schema_findings =
+                    changed.unchecked_findings(&live, deployed, desired, &plan.secret);
+            }
             for warning in changed.unchecked_warnings(&live) {
                 self.receipt.warn_once(warning);
             }
@@ -38,43 +47,115 @@ impl Operation {
         self.ask(OperationStep::ReadingCollections, Request::ReadCollections(reads))
     }
 
-    /// Checks the plan against the collections, and asks Solr for its failed cores if a reload will follow.
+    /// Checks the plan against the collections, and asks Solr for their fields if a finding depends on them.
     pub(super) fn collections_read(&mut self, read: &Znodes) -> Request {
+        let changed = take(&mut self.configsets.changed);
+        let Some((plan, live)) = &self.configsets.waiting else {
+            unreachable!("collections are read for a plan")
+        };
+        let admission = &self.options.admission;
+        let target = self.commit.target.as_ref().map(|target| target.revision.clone());
+        let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
         let rules = CheckRules {
             generation: self.cluster.state.state().map_or(0, |state| state.generation),
             removable: &self.options.removable_configsets,
-            automatic: self.context.follow_ups.reloads_solr && self.is_followed_up(),
+            automatic,
             goes_back: self.options.policy.intent == Intent::Rollback || self.restored().is_some(),
+            is_repair: target.is_some() && target == self.cluster.current() && !self.is_other_meaning(),
+            reindexed: &self.reindexed_configsets(),
+            last_loaded: admission
+                .last_loaded
+                .as_ref()
+                .and_then(|commit| self.tree_of(commit))
+                .map(|tree| &**tree),
+            secret: &plan.secret,
         };
-        let ConfigsetState {
-            changed,
-            effect,
-            waiting: Some((_, live)),
-        } = &mut self.configsets
-        else {
-            unreachable!("collections are read for a plan")
-        };
-        *effect = take(changed).effect(live, read, &rules);
+        let mut effect = changed.effect(live, read, &rules);
+
+        let dependent: Vec<_> = effect
+            .schemas
+            .iter()
+            .filter(|schema| automatic && schema.needs_indexes())
+            .collect();
+        let query = (!dependent.is_empty()).then(|| IndexQuery {
+            collections: dependent
+                .iter()
+                .flat_map(|schema| schema.users.collections.clone())
+                .collect(),
+            is_advisory: dependent.iter().all(|schema| !schema.may_block),
+            polled: if admission.is_poll { target } else { None },
+        });
+
         self.receipt.reloads.clone_from(&effect.needed);
         for warning in effect.warnings.drain(..) {
             self.receipt.warn_once(warning);
         }
-
-        if self.options.mode == Mode::Apply && !effect.owed.is_empty() && effect.broken.is_empty() {
-            return self.ask(OperationStep::AskingSolr, Request::ListFailedCores);
+        self.configsets.effect = effect;
+        match query {
+            Some(query) => self.ask(OperationStep::AskingSolr, Request::ReadIndexes(query)),
+            None => self.indexes_read(None),
         }
-        self.configsets_checked()
     }
 
-    pub(super) fn failed_cores_listed(&mut self, cores: &BTreeSet<String>) -> Request {
-        self.configsets.effect.note_failed_cores(cores);
-        self.configsets_checked()
-    }
-
-    fn configsets_checked(&mut self) -> Request {
+    /// Completes the findings, and continues with the ACLs.
+    pub(super) fn indexes_read(&mut self, indexes: Option<&Indexes>) -> Request {
+        self.configsets.is_repeated = indexes.is_some_and(|indexes| indexes.is_repeated);
+        for schema in take(&mut self.configsets.effect.schemas) {
+            self.receipt.schema_findings.extend(schema.findings(indexes));
+            self.receipt
+                .note_once(indexes.and_then(|indexes| schema.unchecked_note(indexes)));
+        }
         let Some((plan, live)) = self.configsets.waiting.take() else {
             unreachable!("configsets are checked for a plan")
         };
         self.check_acls(plan, live)
+    }
+
+    /// Returns the reasons for which the plan would break a collection.
+    pub(super) fn configset_blockers(&self) -> impl Iterator<Item = Blocker> {
+        let broken = self
+            .configsets
+            .effect
+            .broken
+            .iter()
+            .cloned()
+            .map(Blocker::ConfigsetInUse);
+        let findings = self
+            .receipt
+            .schema_findings
+            .iter()
+            .filter(|finding| finding.blocks);
+        broken.chain(findings.cloned().map(Blocker::BreaksIndex))
+    }
+
+    /// Asks Solr for its state if a reload will follow a plan that has passed the gates, and continues with the hooks.
+    pub(super) fn ask_solr_before_write(&mut self, plan: &Plan) -> Request {
+        // Documents may have arrived since the earlier answer.
+        if take(&mut self.configsets.is_repeated) {
+            self.options.admission.is_poll = false;
+            return self.reread_under_lock();
+        }
+        if self.configsets.effect.owed.is_empty() {
+            return self.approve(plan);
+        }
+        let probes = take(&mut self.configsets.effect.probes);
+        self.ask(OperationStep::AskingSolr, Request::ReadBaseline(probes))
+    }
+
+    pub(super) fn baseline_read(&mut self, baseline: Baseline) -> Request {
+        self.configsets.effect.note_baseline(&baseline);
+        self.receipt.note_once(baseline.notes);
+        self.approve(&self.plan.clone().unwrap_or_default())
+    }
+
+    /// Returns the configsets whose indexes may break, with those that an interrupted sync of this commit was allowed.
+    pub(super) fn reindexed_configsets(&self) -> Vec<String> {
+        let names = self
+            .options
+            .reindexed_configsets
+            .iter()
+            .cloned()
+            .chain(self.kept_grants().allow_reindex);
+        Vec::from_iter(BTreeSet::from_iter(names))
     }
 }

@@ -144,7 +144,8 @@ impl Operation {
             [deployed]
                 .into_iter()
                 .chain(self.interrupted_commits())
-                .chain(self.named()),
+                .chain(self.named())
+                .chain(self.options.admission.last_loaded.clone()),
         )
     }
 

@@ -123,8 +123,10 @@ pub enum Request {
     Observe(Scope),
     /// Read Solr's live nodes, collections and changed configsets, bypassing any cache.
     ReadCollections(crate::solr::Reads),
-    /// Ask Solr which cores it cannot load.
-    ListFailedCores,
+    /// Ask Solr which fields the segments of collections hold.
+    ReadIndexes(crate::solr::IndexQuery),
+    /// Ask Solr which cores it cannot load, and which of these handlers answer.
+    ReadBaseline(Vec<crate::solr::Probe>),
     /// Read this session's identities and these znodes, bypassing any cache; `/` stands for all znodes that are not
     /// reserved.
     Survey(Scope),
@@ -385,7 +387,8 @@ impl Operation {
             (OperationStep::LockedRelating, Answer::Relation(relation)) => self.related_locked(relation),
             (OperationStep::Observing, Answer::Observed(observed)) => self.observed(observed),
             (OperationStep::ReadingCollections, Answer::Collections(read)) => self.collections_read(&read),
-            (OperationStep::AskingSolr, Answer::FailedCores(cores)) => self.failed_cores_listed(&cores),
+            (OperationStep::AskingSolr, Answer::Indexes(indexes)) => self.indexes_read(Some(&indexes)),
+            (OperationStep::AskingSolr, Answer::Baseline(baseline)) => self.baseline_read(baseline),
             (OperationStep::Surveying, Answer::Surveyed(survey)) => self.surveyed(*survey),
             (OperationStep::ReadingAcls, Answer::Acls(read)) => self.acls_read(read),
             (OperationStep::VerifyingAcls, Answer::Acls(read)) => self.acls_verified(&read),
@@ -460,6 +463,14 @@ impl Operation {
 
     fn finish(&mut self) -> Request {
         self.report_unsaved();
+        let findings = self
+            .receipt
+            .schema_findings
+            .iter()
+            .filter(|finding| !finding.blocks);
+        self.receipt
+            .warnings
+            .extend(findings.map(|finding| finding.message.clone()));
         self.receipt.secrets = self.context.secrets.clone();
         self.receipt.is_restore = self.restored().is_some();
         self.receipt.is_rollback = self.options.policy.intent == Intent::Rollback;

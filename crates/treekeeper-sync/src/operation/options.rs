@@ -40,6 +40,8 @@ pub struct SyncOptions {
     pub take_over: Vec<ZnodePath>,
     /// Names of configsets that may lose an essential file although a Solr collection uses them.
     pub removable_configsets: Vec<String>,
+    /// Names of configsets whose schema may change although that breaks an index.
+    pub reindexed_configsets: Vec<String>,
     /// Top-level znodes that tree files may define although running systems are known to write there.
     pub allowed_roots: Vec<ZnodePath>,
     /// The directory of the tree files in the repository.

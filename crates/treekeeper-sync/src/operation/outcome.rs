@@ -13,7 +13,7 @@ use crate::model::cluster::ClusterState;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
-use crate::solr::NeededReload;
+use crate::solr::{NeededReload, SchemaFinding};
 use crate::treefile::Diagnostic;
 
 /// A log line, exactly as zc.zkdeployment wrote it.
@@ -105,7 +105,7 @@ impl Request {
             Request::AcquireLock(..) => "take the lock",
             Request::Observe(_) => "observe",
             Request::ReadCollections(_) => "read Solr's collections",
-            Request::ListFailedCores => "ask Solr",
+            Request::ReadIndexes(_) | Request::ReadBaseline(_) => "ask Solr",
             Request::Survey(_) => "survey",
             Request::ReadAcls(_) => "read ACLs",
             Request::Approve(_) => "run before_sync commands",
@@ -211,6 +211,8 @@ pub struct Receipt {
     pub owned: crate::plan::owned::OwnedDifferences,
     /// The reloads that Solr needs for the plan.
     pub reloads: Vec<NeededReload>,
+    /// The changes of Solr's configsets that can do harm; each is also a blocker or a warning.
+    pub schema_findings: Vec<SchemaFinding>,
     /// The result of the steps after the write.
     pub follow_up: FollowUp,
     /// The writes that record missing hosts. Each is sent separately, since a refused sync writes nothing else.
@@ -247,9 +249,16 @@ impl Receipt {
             self.warnings.push(warning);
         }
     }
-}
 
-impl Receipt {
+    /// Adds the notes that the receipt does not have yet.
+    pub fn note_once(&mut self, notes: impl IntoIterator<Item = String>) {
+        for note in notes {
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
+    }
+
     /// Returns the plan that was applied after reading the tree; a commit with the deployed tree is noted without that.
     pub fn synced_plan(&self) -> Option<&Plan> {
         let plan = self

@@ -14,7 +14,9 @@ use super::{
 };
 use crate::gate::{self, Blocker, Relation, Target};
 use crate::layer;
-use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, LockStyle, ROOTS_PATH};
+use crate::model::cluster::{
+    ClusterReading, ClusterState, INITIAL_VERSION, KeptGrants, LockStyle, ROOTS_PATH,
+};
 use crate::model::remedy::Inspect;
 use crate::model::{
     Bump, ClusterVersion, DesiredTree, Intent, Properties, Revision, SyncGrants, Text, Value, encode, utc,
@@ -325,13 +327,7 @@ impl Operation {
     ///
     /// Checked again for each commit that the sync turns to: grants are for one commit only.
     fn grant_again(&mut self) {
-        let revision = Some(&self.target().revision);
-        let reading = &self.cluster.state;
-        let kept = reading
-            .state()
-            .filter(|state| reading.is_applying() && state.grants.commit.as_ref() == revision)
-            .map(|state| state.grants.clone())
-            .unwrap_or_default();
+        let kept = self.kept_grants();
         self.options.policy.grants = SyncGrants {
             force: self.asked.force,
             adopt: self.asked.adopt || kept.adopt,
@@ -339,6 +335,16 @@ impl Operation {
             prune_roots: self.asked.prune_roots || kept.prune_roots,
             allow_delete: self.asked.allow_delete.max(kept.allow_delete),
         };
+    }
+
+    /// Returns the grants of an interrupted sync of this commit.
+    pub(super) fn kept_grants(&self) -> KeptGrants {
+        let revision = self.commit.target.as_ref().map(|target| &target.revision);
+        let reading = &self.cluster.state;
+        let state = reading
+            .state()
+            .filter(|state| reading.is_applying() && state.grants.commit.as_ref() == revision);
+        state.map(|state| state.grants.clone()).unwrap_or_default()
     }
 
     /// Requests the creation of the znodes that a real sync needs and that may be absent.

@@ -145,7 +145,7 @@ impl World {
                 repository: revision(ROOT),
             },
             Request::Relate { .. } => Answer::Relation(self.relation),
-            Request::ListFailedCores => unreachable!("no Solr is configured"),
+            Request::ReadIndexes(_) | Request::ReadBaseline(_) => unreachable!("no Solr is configured"),
             Request::ListBetween { .. } => Answer::Commits(Vec::new()),
             Request::ReadFiles { revision, .. } => match revision.as_str() {
                 OLD if self.deployed_files.is_empty() => Answer::Failed(Failure::new("it is gone")),
@@ -236,7 +236,7 @@ fn name(request: &Request) -> &'static str {
         Request::ReadFiles { .. } => "files",
         Request::Prepare { .. } => "prepare",
         Request::AcquireLock(..) => "lock",
-        Request::ReadCollections(_) | Request::ListFailedCores => "collections",
+        Request::ReadCollections(_) | Request::ReadIndexes(_) | Request::ReadBaseline(_) => "collections",
         Request::Observe(_) => "observe",
         Request::Approve(_) => "approve",
         Request::ReadStore(_) => "store",

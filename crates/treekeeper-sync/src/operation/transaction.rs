@@ -351,6 +351,7 @@ impl Operation {
             allow_rewind: grants.rewind,
             adopt: grants.adopt,
             prune_roots: grants.prune_roots,
+            allow_reindex: self.reindexed_configsets(),
         };
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());

@@ -29,7 +29,7 @@ const SYNCHRONOUS_REPLICAS_MAX: usize = 16;
 const BALANCED_TRIES: usize = 16;
 const POLL: Duration = Duration::from_millis(250);
 
-const COLLECTIONS: &str = "/admin/collections";
+pub(super) const COLLECTIONS: &str = "/admin/collections";
 const CORES: &str = "/admin/cores";
 
 /// The configured nodes of a SolrCloud, over HTTP or in the simulator.
@@ -44,6 +44,9 @@ pub trait Nodes {
     fn parallel(&self) -> usize;
     /// Returns how long the reload of one collection may take.
     fn timeout(&self) -> Duration;
+
+    /// Returns whether the search handlers are tried before and after a reload.
+    fn checks_handlers(&self) -> bool;
 
     /// Sends a GET to one node.
     async fn get(
@@ -71,13 +74,17 @@ pub enum Unanswered {
 /// The cores that each responding node cannot load.
 type FailedCores<'a, N> = Vec<(&'a <N as Nodes>::Url, BTreeMap<String, String>)>;
 
-/// Returns the cores that fail to load before a write, on the nodes that respond.
-pub async fn failed_before(solr: &impl Nodes) -> BTreeSet<String> {
+/// Returns the nodes that respond before a write, and the cores that fail to load on them.
+pub(super) async fn failed_before<N: Nodes>(solr: &N) -> (Vec<&N::Url>, BTreeSet<String>) {
     let (failed, _) = failed_cores(solr, solr.urls().iter(), BEFORE_WRITE_MAX).await;
-    failed
-        .into_iter()
-        .flat_map(|(_, cores)| cores.into_keys())
-        .collect()
+    let nodes = failed.iter().map(|(node, _)| *node).collect();
+    (
+        nodes,
+        failed
+            .into_iter()
+            .flat_map(|(_, cores)| cores.into_keys())
+            .collect(),
+    )
 }
 
 /// Returns the cores that one node cannot load, each with its error.
@@ -94,25 +101,31 @@ pub async fn core_status<N: Nodes>(
     response.failed_cores().map_err(|why| format!("{node} {why}"))
 }
 
-/// Reloads collections, each given with its owed reload, and revives their dead cores.
-/// Calls `advance` after each collection. Also returns why some of the nodes did not respond.
+/// Returns the nodes that respond, and why the others do not.
 ///
 /// # Errors
 /// Fails if no node responds. The message is safe to print.
-pub(super) async fn reload_all<'a>(
-    solr: &impl Nodes,
-    collections: &[(&'a Collection, &'a Reload)],
-    advance: impl Fn(),
-) -> Result<(Vec<Evidence<'a>>, Vec<String>), String> {
+pub(super) async fn responding<N: Nodes>(solr: &N) -> Result<(Vec<&N::Url>, Vec<String>), String> {
     let (nodes, silent) = failed_cores(solr, solr.urls().iter(), REQUEST_MAX).await;
-    let nodes: Vec<_> = nodes.into_iter().map(|(node, _)| node).collect();
     if nodes.is_empty() {
         return Err(silent.join("; "));
     }
+    Ok((nodes.into_iter().map(|(node, _)| node).collect(), silent))
+}
 
+/// Reloads collections, each given with its owed reload, and revives their dead cores. Calls `advance` after each.
+///
+/// # Errors
+/// Fails if a node stops responding. The message is safe to print.
+pub(super) async fn reload_all<'a, N: Nodes>(
+    solr: &N,
+    nodes: &[&N::Url],
+    collections: &[(&'a Collection, &'a Reload)],
+    advance: impl Fn(),
+) -> Result<Vec<Evidence<'a>>, String> {
     let is_slow = Cell::new(false);
     let reloads = collections.iter().map(async |&(collection, owed)| {
-        let reloaded = reload_collection(solr, &nodes, collection, &is_slow).await;
+        let reloaded = reload_collection(solr, nodes, collection, &is_slow).await;
         let mut evidence = Evidence {
             collection,
             failed_before: &owed.failed_before,
@@ -120,10 +133,12 @@ pub(super) async fn reload_all<'a>(
             reloaded,
             failed: BTreeMap::new(),
             revived: BTreeSet::new(),
+            broken_handlers: BTreeMap::new(),
+            notes: Vec::new(),
         };
         if collection.has_per_replica_state
             && evidence.reloaded.is_ok()
-            && let Err(why) = reload_each_core(solr, &nodes, &mut evidence).await
+            && let Err(why) = reload_each_core(solr, nodes, &mut evidence).await
         {
             evidence.reloaded = Err(why);
         }
@@ -132,8 +147,8 @@ pub(super) async fn reload_all<'a>(
     });
     let mut all: Vec<Evidence<'a>> = stream::iter(reloads).buffered(solr.parallel()).collect().await;
 
-    retry_failed_cores(solr, &nodes, &mut all).await?;
-    Ok((all, silent))
+    retry_failed_cores(solr, nodes, &mut all).await?;
+    Ok(all)
 }
 
 /// Returns the failed cores of the nodes that respond, and why the others do not.

@@ -1,6 +1,6 @@
 //! The reload of skipped replicas that have become active again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::api::Nodes;
 use super::reload::{Configsets, reload};
@@ -23,6 +23,7 @@ pub struct CatchUp {
 pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: &SkippedReplicas) -> CatchUp {
     let mut result = CatchUp::default();
     let reloads = skipped.configsets.keys().map(|configset| Reload {
+        handlers: BTreeMap::new(),
         configset: configset.clone(),
         failed_before: BTreeSet::new(),
         was_down: false,

@@ -6,8 +6,12 @@ use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
 use super::files::Files;
+use super::layout::CONFIG_FILE;
+use super::probe::{Baseline, Probe};
+use super::schema::{SchemaCheck, SchemaFinding};
+use super::xml::FileSet;
 use crate::model::follow_up::Reload;
-use crate::model::{LiveTree, ZnodePath, printable};
+use crate::model::{DesiredTree, LiveTree, SecretPaths, ZnodePath, printable};
 use crate::plan::Plan;
 
 /// The configsets that a plan changes.
@@ -23,6 +27,10 @@ pub struct PlanEffect {
     /// The reloads that are owed once the plan is applied.
     pub owed: Vec<Reload>,
     pub rewrites: Vec<Rewrite>,
+    /// The comparisons of the configsets that are in use.
+    pub schemas: Vec<SchemaCheck>,
+    /// The search handlers to try before the write.
+    pub probes: Vec<Probe>,
     /// The changes that Solr may not load; safe to print.
     pub warnings: Vec<String>,
 }
@@ -37,6 +45,14 @@ pub struct CheckRules<'a> {
     pub automatic: bool,
     /// Whether the plan is a rollback or a restore.
     pub goes_back: bool,
+    /// Whether the plan only reverts drift.
+    pub is_repair: bool,
+    /// The names of the configsets whose indexes may break.
+    pub reindexed: &'a [String],
+    /// The last commit that Solr has loaded, if that is not the deployed one.
+    pub last_loaded: Option<&'a DesiredTree>,
+    /// The znodes that hold decrypted data.
+    pub secret: &'a SecretPaths,
 }
 
 /// The znodes that the check of a plan needs.
@@ -85,6 +101,7 @@ impl ChangedConfigsets {
             removable,
             automatic,
             goes_back,
+            ..
         } = *rules;
         let mut effect = PlanEffect::default();
         let mut clouds = BTreeMap::new();
@@ -130,6 +147,7 @@ impl ChangedConfigsets {
                 continue;
             }
 
+            let schema = compare(&files, &users, rules);
             if !users.collections.is_empty() {
                 effect.needed.push(NeededReload {
                     configset: path.as_str().to_owned(),
@@ -139,15 +157,62 @@ impl ChangedConfigsets {
             }
             if automatic {
                 let was_down = cloud.users(&path).any(Collection::is_down);
+                // The collections of a configset share its handlers, so the healthiest one stands for all.
+                let inactive = |user: &&Collection| {
+                    user.replicas
+                        .iter()
+                        .filter(|replica| !replica.is_active())
+                        .count()
+                };
+                let tested = cloud
+                    .users(&path)
+                    .min_by_key(|user| (user.replicas.is_empty(), inactive(user)));
+                let mut handlers = BTreeMap::new();
+                for (handler, can_probe) in &schema.handlers {
+                    match tested {
+                        Some(tested) if *can_probe && !goes_back && !rules.is_repair => {
+                            effect.probes.push(Probe {
+                                collection: tested.name.clone(),
+                                handler: handler.clone(),
+                            })
+                        }
+                        _ => drop(handlers.insert(handler.clone(), None)),
+                    }
+                }
                 effect.owed.push(Reload {
+                    handlers,
                     configset: path,
                     failed_before: BTreeSet::new(),
                     was_down,
                     done: BTreeSet::new(),
                 });
             }
+            effect.schemas.push(schema);
         }
         effect
+    }
+
+    /// Returns the findings of a plan against a snapshot. Its data are hashes, so the deployed commit stands in for them.
+    pub fn unchecked_findings(
+        &self,
+        live: &LiveTree,
+        deployed: Option<&DesiredTree>,
+        desired: &DesiredTree,
+        secret: &SecretPaths,
+    ) -> Vec<SchemaFinding> {
+        let mut findings = Vec::new();
+        for Configset { path, loses, .. } in &self.0 {
+            if loses.is_none() && live.find(&path.join(CONFIG_FILE)).is_some() {
+                let before = deployed
+                    .map(|tree| FileSet::of_desired(tree, path))
+                    .unwrap_or_default();
+                findings.extend(
+                    SchemaCheck::new(path, &before, &FileSet::of_desired(desired, path), secret)
+                        .findings(None),
+                );
+            }
+        }
+        findings
     }
 
     /// Returns the warnings of a plan against a snapshot, which has no collections.
@@ -169,8 +234,8 @@ impl ChangedConfigsets {
 }
 
 impl PlanEffect {
-    /// Notes the cores that were broken before the write, for which the commit is not to blame.
-    pub fn note_failed_cores(&mut self, cores: &BTreeSet<String>) {
+    /// Notes the cores that were broken before the write, and the handlers that answered.
+    pub fn note_baseline(&mut self, baseline: &Baseline) {
         for owed in &mut self.owed {
             let needed = self
                 .needed
@@ -178,10 +243,19 @@ impl PlanEffect {
                 .filter(|needed| needed.configset == owed.configset.as_str());
             let names: Vec<&String> = needed.flat_map(|needed| &needed.collections).collect();
             // Solr begins the name of a core with that of its collection; this only keeps the record small.
-            let own = cores
+            let own = baseline
+                .failed_cores
                 .iter()
                 .filter(|core| names.iter().any(|name| core.starts_with(*name)));
             owed.failed_before = own.cloned().collect();
+            for probe in baseline
+                .answered
+                .iter()
+                .filter(|probe| names.contains(&&probe.collection))
+            {
+                owed.handlers
+                    .insert(probe.handler.clone(), Some(probe.collection.clone()));
+            }
         }
     }
 }
@@ -195,4 +269,23 @@ fn parent_of_created(configset: &Configset, live: &LiveTree) -> Option<ZnodePath
         Some(_) => Some(configset.path.clone()),
         None => configset.path.parent(),
     }
+}
+
+/// Compares a live configset with the planned one, and decides whether its findings can block.
+fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) -> SchemaCheck {
+    let path = &files.configset.path;
+    let after = files.all_after();
+    let since = |before: FileSet| SchemaCheck::new(path, &before, &after, rules.secret);
+    let returns = rules
+        .last_loaded
+        .is_some_and(|loaded| since(FileSet::of_desired(loaded, path)).keeps_every_index());
+    let is_allowed = rules
+        .reindexed
+        .iter()
+        .any(|name| name == path.name() || name == path.as_str());
+
+    let mut check = since(FileSet::of_live(files.live, path));
+    check.users = users.clone();
+    check.may_block = !(rules.goes_back || rules.is_repair || returns || is_allowed);
+    check
 }

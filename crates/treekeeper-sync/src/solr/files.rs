@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use percent_encoding::percent_decode_str;
-use treekeeper_sources::document::{Document, Format, XmlContents, XmlElement, xml_contents};
+use treekeeper_sources::document::{Document, Format, XmlContents, xml_contents};
 
+use super::config::{CLASSIC_SCHEMA, SolrConfig};
 use super::configsets::{Configset, SCHEMA_FILES};
 use super::layout::CONFIG_FILE;
+use super::xml::{FileSet, XINCLUDE, resolve};
 use crate::model::{LiveNode, LiveTree, printable};
 use crate::plan::Change;
-
-const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
-const CLASSIC_SCHEMA: &str = "schema.xml";
 
 /// A configset with the changes of a plan. Files are named relative to the configset.
 pub(super) struct Files<'a> {
@@ -27,6 +25,20 @@ impl Files<'_> {
             .split('/')
             .try_fold(top, |id, name| self.live.child(id, name))?;
         Some(self.live.content(id))
+    }
+
+    /// Returns all files as they are after the plan.
+    pub fn all_after(&self) -> FileSet {
+        let mut files = FileSet::of_live(self.live, &self.configset.path);
+        for (name, change) in &self.configset.changes {
+            match change {
+                Change::Create { data, .. } | Change::Set { data, .. } => {
+                    files.0.insert(name.clone(), data.clone())
+                }
+                Change::Delete { .. } => files.0.remove(name),
+            };
+        }
+        files
     }
 
     fn after(&self, file: &str) -> Option<&[u8]> {
@@ -85,7 +97,7 @@ impl Files<'_> {
         Some(
             references
                 .chain(&external_entities)
-                .map(|reference| resolve(file, reference))
+                .filter_map(|reference| resolve(file, reference))
                 .collect(),
         )
     }
@@ -193,53 +205,8 @@ impl Files<'_> {
 
     /// Returns the schema that Solr reads; `None` if that is unknown, or if Solr has yet to convert `schema.xml`.
     fn schema_in_use(&self) -> Option<String> {
-        let mut elements = self.xml(CONFIG_FILE)?.elements;
-        for file in self.included_by(CONFIG_FILE)? {
-            elements.extend(self.xml(&file).unwrap_or_default().elements);
-        }
-
-        let factory = elements.iter().find(|element| element.name == "schemaFactory");
-        match factory.and_then(|factory| factory.attributes.get("class")) {
-            Some(class) if class.ends_with("ClassicIndexSchemaFactory") => {
-                return Some(CLASSIC_SCHEMA.to_owned());
-            }
-            // A plugin or a system property decides.
-            Some(class) if !class.ends_with("ManagedIndexSchemaFactory") => return None,
-            Some(_) | None => {}
-        }
-
-        let is_name = |element: &&XmlElement| {
-            element
-                .attributes
-                .get("name")
-                .is_some_and(|name| name == "managedSchemaResourceName")
-        };
-        let named = elements
-            .iter()
-            .find(is_name)
-            .map_or("managed-schema.xml", |element| &element.text);
-        // In ZooKeeper, Solr prefers the name that it used before version 9.
-        let mut candidates = ["managed-schema", named].into_iter();
-        candidates
-            .find(|file| self.after(file).is_some())
+        SolrConfig::of(&self.all_after())
+            .schema_in_use()
             .map(str::to_owned)
     }
-}
-
-/// Resolves a URI reference in a file.
-fn resolve(file: &str, reference: &str) -> String {
-    let reference = percent_decode_str(reference.trim().trim_start_matches("solrres:")).decode_utf8_lossy();
-    let mut names: Vec<&str> = file.split('/').collect();
-    names.pop();
-    if reference.starts_with('/') {
-        names.clear();
-    }
-    for name in reference.split('/') {
-        match name {
-            "" | "." => {}
-            ".." => drop(names.pop()),
-            name => names.push(name),
-        }
-    }
-    names.join("/")
 }

@@ -43,6 +43,10 @@ pub struct Evidence<'a> {
     pub failed: BTreeMap<String, String>,
     /// The cores that have loaded when they were reloaded one by one.
     pub revived: BTreeSet<String>,
+    /// A phrase for each search handler that no longer answers, with Solr's error.
+    pub broken_handlers: BTreeMap<String, String>,
+    /// Why search handlers were not checked; safe to print.
+    pub notes: Vec<String>,
 }
 
 /// The result of the reload of a collection.
@@ -57,7 +61,9 @@ pub struct Judgement {
 impl Evidence<'_> {
     /// Returns whether Solr has reported an error.
     pub fn has_messages(&self) -> bool {
-        !self.failed.is_empty() || !self.reloaded.as_ref().is_ok_and(|it| it.failed.is_empty())
+        !self.failed.is_empty()
+            || !self.broken_handlers.is_empty()
+            || !self.reloaded.as_ref().is_ok_and(|it| it.failed.is_empty())
     }
 
     /// Returns the errors that Solr has reported, which can quote the files of the configset.
@@ -66,7 +72,11 @@ impl Evidence<'_> {
             Ok(reloaded) => reloaded.failed.values_mut().collect(),
             Err(why) => vec![why],
         };
-        self.failed.values_mut().chain(of_reload).collect()
+        self.failed
+            .values_mut()
+            .chain(self.broken_handlers.values_mut())
+            .chain(of_reload)
+            .collect()
     }
 
     /// Passes Solr's errors to `withhold`, and replaces them by `notice` and the fixed words that decide the verdict.
@@ -78,6 +88,7 @@ impl Evidence<'_> {
         };
         self.failed
             .values_mut()
+            .chain(self.broken_handlers.values_mut())
             .for_each(|it| replace(it, &NOT_CONFIGURATION));
         match &mut self.reloaded {
             Ok(reloaded) => reloaded
@@ -180,7 +191,18 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             .failed
             .iter()
             .filter_map(|(key, message)| self.judge_key(key, message));
-        let results = of_cores.chain(of_keys).chain(unproven.map(StepResult::NoVerdict));
+        let of_handlers = self.broken_handlers.iter().map(|(handler, cause)| {
+            let reason = format!("Solr reloaded {name}, but {handler}: {cause}");
+            if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) {
+                StepResult::NoVerdict(reason)
+            } else {
+                StepResult::Refused(reason)
+            }
+        });
+        let results = of_cores
+            .chain(of_keys)
+            .chain(of_handlers)
+            .chain(unproven.map(StepResult::NoVerdict));
         let dead = replicas.iter().filter(|it| {
             self.failed
                 .get(&it.core)

@@ -11,21 +11,30 @@ mod cache;
 mod catch_up;
 mod check;
 mod cloud;
+mod config;
 mod configsets;
 mod files;
 mod judge;
 pub mod layout;
+mod probe;
 mod reload;
 mod response;
+mod schema;
 #[cfg(test)]
 mod tests;
+mod xml;
 
-pub use api::{Nodes, Unanswered, core_status, failed_before};
+pub use api::{Nodes, Unanswered, core_status};
 pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
 pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
 pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};
 pub use judge::Evidence;
+pub use probe::{Baseline, Probe, QUERY_DENIED, baseline};
 pub use reload::{Configsets, ReloadResults, reload};
 pub use response::Response;
+pub use schema::{
+    FindingKind, IndexQuery, Indexes, SchemaCheck, SchemaFinding, contradictions, read_indexes,
+};
+pub use xml::FileSet;

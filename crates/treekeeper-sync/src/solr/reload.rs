@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::api::{self, Nodes};
 use super::cloud::SolrCloud;
 use super::judge::Evidence;
+use super::probe;
 use crate::model::follow_up::{Reload, StepResult};
 use crate::model::skipped::ReplicaChanges;
 use crate::model::{ZnodePath, printable};
@@ -37,6 +38,8 @@ pub struct ReloadResults {
     pub replicas: ReplicaChanges,
     /// Safe to print.
     pub warnings: Vec<String>,
+    /// Safe to print.
+    pub notes: Vec<String>,
 }
 
 /// Runs the owed reloads. `solr` is `None` if no nodes are configured, which leaves the reloads owed.
@@ -82,7 +85,18 @@ async fn attempt(
         Default::default()
     } else {
         configsets.begin_progress(collections.len());
-        api::reload_all(solr, &collections, || configsets.advance_progress()).await?
+        let (nodes, silent) = api::responding(solr).await?;
+        let mut all = api::reload_all(solr, &nodes, &collections, || configsets.advance_progress()).await?;
+        for (evidence, (collection, owed)) in all.iter_mut().zip(&collections) {
+            for (handler, answered_in) in &owed.handlers {
+                if answered_in.as_ref() == Some(&collection.name)
+                    && evidence.judge().result == Some(StepResult::Done)
+                {
+                    probe::check(solr, &nodes, handler, evidence).await;
+                }
+            }
+        }
+        (all, silent)
     };
     for (evidence, configset) in evidence.iter_mut().zip(&owners) {
         if evidence.has_messages() {
@@ -132,6 +146,7 @@ fn judge(
     for evidence in all {
         let (judgement, name) = (evidence.judge(), &evidence.collection.name);
         round.warnings.extend(judgement.warnings);
+        round.notes.extend(evidence.notes.first().cloned());
         // After any other result, the reload of the whole collection stays owed, or the status has its failure.
         let is_finished = matches!(judgement.result, None | Some(StepResult::Done));
         for replica in &evidence.collection.replicas {

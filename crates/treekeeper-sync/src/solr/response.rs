@@ -65,6 +65,16 @@ impl Response {
         })
     }
 
+    /// Returns the HTTP status.
+    pub fn status(&self) -> u16 {
+        self.status
+    }
+
+    /// Returns the message of an error; safe to print.
+    pub fn error_message(&self) -> String {
+        one_line(self.body["error"]["msg"].as_str().unwrap_or("see Solr's log"))
+    }
+
     /// Returns whether Solr or a proxy gave up waiting for the request, which may still be running.
     pub fn is_timeout(&self) -> bool {
         let message = self.body["error"]["msg"].as_str().unwrap_or_default();

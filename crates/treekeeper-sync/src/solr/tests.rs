@@ -37,6 +37,8 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         has_per_replica_state: false,
     };
     let evidence = Evidence {
+        broken_handlers: Default::default(),
+        notes: Vec::new(),
         collection: &collection,
         failed_before: &BTreeSet::from_iter(was_broken.then(|| CORE.to_owned())),
         was_down: false,

@@ -27,6 +27,7 @@ mod process;
 mod program;
 mod raw;
 mod reload;
+mod schema;
 mod server;
 mod shape;
 #[allow(dead_code, reason = "the slow suite uses the rest")]
@@ -54,8 +55,8 @@ const ZNODES: usize = 100_000;
 const RUNS: usize = 5;
 
 /// The parts of a run that names none, in their order.
-const USUAL_PARTS: [&str; 9] = [
-    "solr", "rules", "spring", "overlays", "others", "apply", "read", "drift", "fleet",
+const USUAL_PARTS: [&str; 10] = [
+    "schema", "solr", "rules", "spring", "overlays", "others", "apply", "read", "drift", "fleet",
 ];
 /// The parts that run only when they are named.
 const OTHER_PARTS: [&str; 5] = ["million", "acls", "dashboard", "agents", "reload"];
@@ -157,6 +158,7 @@ fn measure_all(options: &Options, report: &mut Report) {
             )),
             "spring" => curves.extend(following::measure(Shape::Spring, options, zookeeper, report)),
             "overlays" => curves.extend(following::measure(Shape::Overlays, options, zookeeper, report)),
+            "schema" => schema::measure(&options.often(), report),
             "others" => others::measure(options, zookeeper, report),
             "apply" => server::apply(&options.often(), zookeeper, &random_tree(options), report),
             "read" => {

@@ -28,6 +28,7 @@ pub fn repeat(command: &'static str, revision: Option<&str>, overrides: &Overrid
         let lists = [
             ("--take-over", &overrides.take_over),
             ("--overwrite", &overrides.overwrite),
+            ("--allow-reindex", &overrides.allow_reindex),
             ("--remove-configset", &overrides.remove_configset),
         ];
         for (flag, values) in lists {

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod replicas;
+mod schema;
 mod secured;
 
 use std::fs;

@@ -133,7 +133,8 @@ impl SolrNode {
         self.try_ask(path, body).unwrap()
     }
 
-    fn try_ask(&self, path: &str, body: &str) -> Result<Value, String> {
+    /// Sends a request, and returns the response or the text of an error.
+    pub fn try_ask(&self, path: &str, body: &str) -> Result<Value, String> {
         let method = if body.is_empty() { "GET" } else { "POST" };
         let head = format!("{method} /solr/{path} HTTP/1.0\r\nContent-Type: application/json\r\n{LOGIN}");
         let address = format!("127.0.0.1:{}", self.ports[0]);

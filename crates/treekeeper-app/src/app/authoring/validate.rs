@@ -10,6 +10,7 @@ use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{DesiredTree, Layers, Ownership, printable};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
+use treekeeper_core::solr;
 use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
 
 use super::schemas;
@@ -200,6 +201,7 @@ impl TreeFiles {
         };
         let mut findings = checks.violations(desired, None, &rules.secret_names);
         findings.extend(checks.content_warnings(desired, &rules.secret_names));
+        findings.extend(solr::contradictions(desired, &rules.secret_names));
         let sources = Sources {
             tree_files: self.files.clone(),
             mounts,

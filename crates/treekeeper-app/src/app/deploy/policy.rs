@@ -205,6 +205,7 @@ impl SyncPolicy {
             held: clearance.held.clone(),
             is_comparison: false,
             take_over: [self.take_over.as_slice(), &request.take_over].concat(),
+            reindexed_configsets: request.reindexed_configsets.clone(),
             removable_configsets: request.removable_configsets.clone(),
             allowed_roots: self.allowed_roots.clone(),
             path: String::new(),

@@ -52,6 +52,8 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
         urls,
         login: login(keys).map_err(|problem| problem.message().to_owned()),
         parallel: keys.parallel,
+        checks_handlers: keys.check_handlers,
+        polled: Default::default(),
         timeout,
     }))
 }

@@ -93,6 +93,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherHosts { .. }
         | Blocker::NoFiles { .. }
         | Blocker::ConfigsetInUse(_)
+        | Blocker::BreaksIndex(_)
         | Blocker::OtherCluster(_)
         | Blocker::Protected { .. } => Vec::new(),
     }

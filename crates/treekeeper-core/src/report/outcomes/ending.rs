@@ -20,7 +20,7 @@ use crate::report::lock::CandidateReport;
 use crate::report::remedies::{Command, sentence};
 use crate::report::reply::{OutcomeWord, SCHEMA};
 use crate::report::snapshot::SnapshotReport;
-use crate::solr::NeededReload;
+use crate::solr::{NeededReload, SchemaFinding};
 
 /// The most stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;
@@ -47,6 +47,9 @@ pub struct Ending {
     /// The Solr collections that need a reload, by configset.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reloads: Vec<NeededReload>,
+    /// The changes of Solr's configsets that can do harm; each is also a reason or a warning.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schema_findings: Vec<SchemaFinding>,
     /// The Solr collections that were reloaded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reloaded: Vec<String>,
@@ -118,6 +121,7 @@ impl Ending {
                 .chain(follow_up::manual_reloads(receipt))
                 .collect(),
             reloads: receipt.reloads.clone(),
+            schema_findings: receipt.schema_findings.clone(),
             reloaded: receipt.follow_up.reloaded.clone(),
             rolled_back_to: receipt
                 .follow_up

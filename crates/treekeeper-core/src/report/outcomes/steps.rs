@@ -30,7 +30,8 @@ pub fn step(request: &Request) -> String {
         Request::ReadCollections(_) => {
             "reading Solr's collections, since the plan changes a configset".to_owned()
         }
-        Request::ListFailedCores => "asking Solr which cores have already failed".to_owned(),
+        Request::ReadIndexes(_) => "asking Solr which fields its indexes hold".to_owned(),
+        Request::ReadBaseline(_) => "asking Solr which cores have already failed".to_owned(),
         Request::Survey(_) => {
             "asking the server for our identity, and reading the znodes in the ACL scope".to_owned()
         }

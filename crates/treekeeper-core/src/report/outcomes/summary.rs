@@ -73,7 +73,9 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         return lines;
     }
     let spared = spared_texts(&plan.spared).into_iter();
-    let noted = spared.chain(follow_up::manual_reloads(receipt));
+    let noted = spared
+        .chain(receipt.notes.iter().cloned())
+        .chain(follow_up::manual_reloads(receipt));
     lines.extend(noted.map(|text| Line::Text(format!("note: {text}"))));
     let drift = kept_text(plan)
         .into_iter()

@@ -93,7 +93,10 @@ impl Invocation {
             _ => line.to_owned(),
         };
         for (scope, flag, value) in &self.options {
-            let is_repeatable = matches!(*flag, "--overwrite" | "--take-over" | "--remove-configset");
+            let is_repeatable = matches!(
+                *flag,
+                "--overwrite" | "--take-over" | "--remove-configset" | "--allow-reindex"
+            );
             if takes(*scope) && (is_repeatable || !arguments.contains(flag)) {
                 line += &format!(
                     " {flag}{}",

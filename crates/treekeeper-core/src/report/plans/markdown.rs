@@ -158,9 +158,11 @@ fn warnings(receipt: &Receipt, out: &mut String) {
         .iter()
         .cloned()
         .chain(follow_up::manual_reloads(receipt));
-    for warning in warnings.take(REASONS_MAX) {
-        out.push_str(&format!("\nWarning: {}\n", span(&warning)));
+    let warnings: Vec<String> = warnings.collect();
+    for warning in warnings.iter().take(REASONS_MAX) {
+        out.push_str(&format!("\nWarning: {}\n", span(warning)));
     }
+    left_out(warnings.len(), REASONS_MAX, "warning", out);
     for note in follow_up::planned_reloads(&receipt.reloads)
         .into_iter()
         .chain(restricted(receipt))

@@ -175,6 +175,13 @@ impl ActionForm {
             "heal" if deployed.is_empty() => "treekeeper sync --repair".to_owned(),
             "heal" => format!("treekeeper sync --repair --revision {}", short_version(deployed)),
             "abort" => call,
+            "sync" => {
+                let configsets = asked.allow_reindex.split_terminator('/');
+                let flags: String = configsets
+                    .map(|name| format!(" --allow-reindex {}", shell_word(name)))
+                    .collect();
+                format!("treekeeper sync{flags}")
+            }
             name => format!("treekeeper {name}"),
         }
     }
@@ -194,6 +201,8 @@ pub(crate) struct FormParams {
     what: String,
     /// Whether the override is ticked, which recovery from a failed deploy requires.
     force: bool,
+    /// The configsets whose indexes a sync may break, separated by slashes.
+    allow_reindex: String,
     root: String,
     from: usize,
 }
@@ -241,7 +250,7 @@ pub(crate) async fn ask(
     };
     let question = match act.name {
         "rollback" if !asked.target.is_empty() => Some(ClusterQuery::rollback(asked.target.clone())),
-        "sync" if asked.force && !asked.commit.is_empty() => {
+        "sync" if (asked.force || !asked.allow_reindex.is_empty()) && !asked.commit.is_empty() => {
             Some(ClusterQuery::plan(Some(asked.commit.clone())))
         }
         _ => None,
@@ -311,6 +320,7 @@ async fn planned(
         ("target", &asked.target[..]),
         ("commit", &asked.commit),
         ("force", force),
+        ("allow_reindex", &asked.allow_reindex),
     ];
     let part = ChangeRange {
         page: act.address,
@@ -353,6 +363,7 @@ pub(super) fn body_of(form: &str, now: Timestamp) -> Result<Map<String, Value>, 
         let value = value.trim().to_owned();
         match &name[..] {
             "force" => body.insert(name, Value::Bool(true)),
+            "allow_reindex" => body.insert(name, value.split('/').collect()),
             // A pause of the hosts lasts until the next sync.
             "until" | "path" if is_of_hosts => None,
             "until" => body.insert(name, until(&value, now)?.to_string().into()),

@@ -1,5 +1,6 @@
 //! The plan and drift pages, and the plan outline that the rollback form also shows.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
@@ -8,6 +9,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::access::Role;
 use treekeeper_core::action::ActionKind;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::masked_plan::MaskedPlan;
@@ -19,7 +21,7 @@ use super::{Frame, may, show};
 use crate::app::inspect::places::SourceLines;
 use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer};
+use crate::server::{RequestContext, answer, form};
 
 /// The query parameters that select which changes are shown.
 #[derive(Default, Deserialize)]
@@ -42,6 +44,8 @@ struct PlanPage {
     /// The link to all changes, if the page shows only some.
     whole: &'static str,
     may_sync: bool,
+    /// The form that deploys a schema although it breaks an index, if the caller may do that.
+    reindex: Option<String>,
     may_heal: bool,
 }
 
@@ -153,6 +157,21 @@ async fn page(
         from: asked.from,
     };
     let commit = Commit::read(site, &plan.ending().commit.unwrap_or_default()).await;
+    let findings = plan.ending().schema_findings;
+    let blocked = findings.iter().filter(|finding| finding.blocks);
+    let configsets: BTreeSet<&str> = blocked
+        .filter_map(|finding| finding.configset.rsplit('/').next())
+        .collect();
+    let reindex = (!configsets.is_empty() && may(site, caller, Role::Admin)).then(|| {
+        form::address(
+            "/orders/sync",
+            &[
+                ("commit", &commit.id),
+                ("allow_reindex", &Vec::from_iter(configsets.clone()).join("/")),
+            ],
+        )
+    });
+
     let is_part = !asked.root.is_empty() || asked.from > 0;
     show(
         StatusCode::OK,
@@ -163,7 +182,8 @@ async fn page(
             commit,
             outline: Outline::of(plan, places, Command::Plan, part),
             whole: if is_part { address } else { "" },
-            may_sync: may(site, caller, ActionKind::Sync.role()),
+            reindex,
+            may_sync: configsets.is_empty() && may(site, caller, ActionKind::Sync.role()),
             may_heal: may(site, caller, ActionKind::Heal.role()),
         },
     )

@@ -3,7 +3,7 @@
 //! An operation creates a record of its steps in its first transaction, so no crash loses them. Records are only
 //! created under the lock, and only changed or deleted by the holder of the claim, so the two never conflict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use jiff::Timestamp;
@@ -75,6 +75,10 @@ pub struct Reload {
     /// The collections that an earlier attempt has reloaded.
     #[serde(default)]
     pub done: BTreeSet<String>,
+    /// The search handlers that must answer after the reload, each with the collection in which it answered before.
+    /// `None` cancels the check of an older record.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub handlers: BTreeMap<String, Option<String>>,
 }
 
 /// An attempt that left steps pending.
@@ -151,7 +155,10 @@ impl Owed {
         for step in newer.steps {
             let same = self.steps.iter_mut().find(|it| it.name() == step.name());
             match (same, step) {
-                (Some(Step::Reload(older)), Step::Reload(newer)) => older.done = newer.done,
+                (Some(Step::Reload(older)), Step::Reload(newer)) => {
+                    older.done = newer.done;
+                    older.handlers.extend(newer.handlers);
+                }
                 (Some(Step::Hook { paths, .. }), Step::Hook { paths: newer, .. }) => {
                     paths.extend(newer);
                     *paths = bounded(std::mem::take(paths));
@@ -345,6 +352,7 @@ mod tests {
 
     fn record(id: &str, kind: Kind, failed_before: &[&str]) -> Vec<u8> {
         let reload = Reload {
+            handlers: BTreeMap::new(),
             configset: ZnodePath::fixed("/configs/shop"),
             failed_before: failed_before.iter().map(|core| (*core).to_owned()).collect(),
             was_down: false,

@@ -118,14 +118,21 @@ pub(super) fn of_decrypted(
 
 impl Finding {
     /// Returns a finding about data of any format; `problem` is a predicate, and `at` its offset.
-    pub(super) fn of_content(
+    pub fn of_content(
         code: Code,
         path: &ZnodePath,
         data: &SharedBytes,
         (at, problem): (usize, &str),
         secrets: &SecretNames,
     ) -> Finding {
-        let document = Document::new(data, Format::Json);
+        let document = Document::new(
+            data,
+            if code == Code::CONTRADICTORY_CONFIGSET {
+                Format::Xml
+            } else {
+                Format::Json
+            },
+        );
         let error = SyntaxError {
             at,
             message: String::new(),

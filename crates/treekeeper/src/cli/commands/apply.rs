@@ -52,6 +52,9 @@ pub struct ApplyArgs {
     /// Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses it; repeatable
     #[arg(long, value_name = "NAME")]
     remove_configset: Vec<String>,
+    /// Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild; repeatable
+    #[arg(long, value_name = "CONFIGSET")]
+    allow_reindex: Vec<String>,
     #[command(flatten)]
     why: Reason,
 }
@@ -61,6 +64,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let overrides = Overrides {
         force: options.force,
         adopt: options.adopt,
+        allow_reindex: options.allow_reindex.clone(),
         remove_configset: options.remove_configset.clone(),
         allow_rewind: options.allow_rewind,
         allow_delete: options.allow_delete,

@@ -66,6 +66,9 @@ pub struct SyncArgs {
     /// Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses it; repeatable
     #[arg(long, value_name = "NAME")]
     remove_configset: Vec<String>,
+    /// Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild; repeatable
+    #[arg(long, value_name = "CONFIGSET")]
+    allow_reindex: Vec<String>,
     /// First give up the owed reloads and required commands, and clear failed ones from the status
     #[arg(long, conflicts_with = "dry_run")]
     drop_reload: bool,
@@ -131,6 +134,7 @@ fn overrides(options: &SyncArgs) -> Overrides {
         take_over: options.take_over.clone(),
         allow_rewind: options.allow_rewind,
         adopt: options.adopt,
+        allow_reindex: options.allow_reindex.clone(),
         remove_configset: options.remove_configset.clone(),
         prune_roots: options.prune_roots,
         repair: options.repair,

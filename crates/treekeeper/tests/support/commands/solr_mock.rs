@@ -43,6 +43,8 @@ pub struct Node {
     pub dead: BTreeSet<String>,
     /// The `solrconfig.xml` that each collection has loaded last.
     pub loaded: BTreeMap<String, String>,
+    /// The flags of the fields in the one segment of each collection.
+    pub fields: BTreeMap<&'static str, &'static str>,
     /// The head of every request.
     pub requests: Vec<String>,
     /// The response to the last asynchronous request.
@@ -245,6 +247,31 @@ impl Node {
             }
             (Some("RELOAD"), ..) => (500, recorded!("core-class")),
             (Some("REQUESTSTATUS" | "DELETESTATUS"), ..) => (200, self.result.clone()),
+            (Some("COLSTATUS"), ..) => {
+                let fields: Value = self
+                    .fields
+                    .iter()
+                    .map(|(name, flags)| (*name, json!({"flags": flags})))
+                    .collect();
+                let shard = json!({"leader": {"segInfos": {"segments": {"_0": {"fields": fields}}}}});
+                let status = json!({"shards": {"shard1": shard}});
+                (
+                    200,
+                    json!({"responseHeader": {"status": 0}, parameter("collection").unwrap(): status})
+                        .to_string(),
+                )
+            }
+            // A loaded configuration chooses the status of queries with `responds='NNN'`.
+            _ if target.starts_with("/solr/shop/select?") => {
+                let chosen = self
+                    .loaded
+                    .get("shop")
+                    .and_then(|config| config.split_once("responds='"));
+                (
+                    chosen.map_or(200, |(_, rest)| rest[..3].parse().unwrap()),
+                    String::new(),
+                )
+            }
             _ => (404, String::new()),
         }
     }

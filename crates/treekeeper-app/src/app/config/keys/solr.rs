@@ -49,6 +49,9 @@ pub struct SolrKeys {
     /// How long the reload of one collection may take; after that it stays owed.
     #[default = "10m"]
     pub timeout: String,
+    /// Whether a change of `solrconfig.xml` or the schema fails if a search handler no longer answers after it.
+    #[default = true]
+    pub check_handlers: bool,
 }
 
 /// `url` of `[solr]`.

@@ -44,6 +44,9 @@ pub struct KeptGrants {
     pub adopt: bool,
     /// `--prune-roots`.
     pub prune_roots: bool,
+    /// `--allow-reindex`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allow_reindex: Vec<String>,
 }
 
 /// Writes no commit as an empty text.

@@ -71,6 +71,7 @@ fn without_files_everything_is_a_default() {
     # key                                        # not set: no client certificate
     # parallel = 4                               # default
     # timeout = "10m"                            # default
+    # check_handlers = true                      # default
 
     [roots]
     allow = []                                   # default

@@ -132,6 +132,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1026  promotion         the stage may not deploy this commit yet (exit code 3)
     TK1028  conflict          the sync would undo another client's write (exit code 3)
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
+    TK1031  breaks-index      a schema change would break a Solr index (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

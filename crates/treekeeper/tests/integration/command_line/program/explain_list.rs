@@ -64,6 +64,7 @@ fn without_a_code_all_are_listed() {
     TK0583  ciphertext               a znode would hold encrypted data
     TK0584  conflict-in-data         a znode would hold a merge conflict
     TK0585  unsupported-wildcard     a glob uses an unsupported wildcard
+    TK0586  contradictory-configset  a Solr handler names an unknown field or update chain
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)
@@ -93,6 +94,7 @@ fn without_a_code_all_are_listed() {
     TK1028  conflict                 the sync would undo another client's write (exit code 3)
     TK1029  reload-owed              a reload or a required command has no verdict (exit code 8)
     TK1030  configset-in-use         the plan would break a Solr collection (exit code 3)
+    TK1031  breaks-index             a schema change would break a Solr index (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout

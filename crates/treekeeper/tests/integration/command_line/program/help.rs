@@ -157,6 +157,10 @@ fn the_help_of_sync() {
               Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection
               uses it; repeatable
 
+          --allow-reindex <CONFIGSET>
+              Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild;
+              repeatable
+
           --drop-reload
               First give up the owed reloads and required commands, and clear failed ones from the
               status

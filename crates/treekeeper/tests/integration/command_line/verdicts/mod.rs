@@ -7,4 +7,5 @@ mod rollbacks;
 pub(super) mod solr;
 mod solr_files;
 pub(super) mod solr_owed;
+mod solr_schema;
 mod solr_skipped;

@@ -1,0 +1,304 @@
+//! The comparison of two schemas. It returns only the changes that can do harm.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::definition::{Schema, is_match};
+use super::field::{FORM_PROPERTIES, Family, Field, VECTOR_PROPERTIES};
+use super::finding::{Effect, SchemaChange};
+use super::form::{Form, Postings};
+use crate::solr::xml::Gaps;
+
+/// The field by which Solr updates and deletes documents, if the schema has it.
+const ROOT_FIELD: &str = "_root_";
+/// The properties that change the indexed values of a field, but not its form.
+const VALUE_PROPERTIES: [&str; 20] = [
+    "termPositions",
+    "termOffsets",
+    "termPayloads",
+    "precisionStep",
+    "maxCharsForDocValues",
+    "enumName",
+    "geo",
+    "prefixTree",
+    "maxDistErr",
+    "maxLevels",
+    "worldBounds",
+    "dimension",
+    "subFieldSuffix",
+    "subFieldType",
+    "numberType",
+    "language",
+    "country",
+    "locale",
+    "strength",
+    "decomposition",
+];
+
+/// Returns the changes from one schema to another.
+pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
+    let mut changes = BTreeSet::from_iter(of_gaps("the schema", &old.gaps, &new.gaps));
+    // A definition that seems to be added or removed may be in an unknown part that has changed.
+    let is_complete = old.gaps == new.gaps;
+
+    for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
+        let before = old.written(name);
+        let after = new.written(name);
+        if let (Some(before), Some(after)) = (before, after) {
+            changes.extend(of_stored_values(before, after));
+            changes.extend(of_requests(before, after));
+        }
+        if !is_complete {
+            continue;
+        }
+        if before.is_some() && after.is_none() && name != ROOT_FIELD {
+            changes.insert(SchemaChange::new(Effect::BreaksRequests, name, "removed"));
+        }
+        if after.is_some_and(Field::is_required)
+            && !before.is_some_and(Field::is_required)
+            && new.unique_key.as_deref() != Some(name)
+        {
+            changes.insert(SchemaChange::new(
+                Effect::RequiresValue,
+                name,
+                "required, without a default",
+            ));
+        }
+    }
+
+    if old.unique_key != new.unique_key
+        && (is_complete || (old.unique_key.is_some() && new.unique_key.is_some()))
+    {
+        let [before, after] = [old, new].map(|schema| schema.unique_key.as_deref().unwrap_or("none"));
+        changes.insert(if before.contains("${") || after.contains("${") {
+            SchemaChange::new(
+                Effect::Unknown,
+                "uniqueKey",
+                "changed, and depends on a ${property}",
+            )
+        } else {
+            SchemaChange::new(Effect::Duplicates, "uniqueKey", format!("{before} -> {after}"))
+        });
+    }
+    if is_complete {
+        let has_root = new.fields.contains_key(ROOT_FIELD);
+        if old.fields.contains_key(ROOT_FIELD) != has_root {
+            changes.insert(SchemaChange::new(
+                Effect::Duplicates,
+                ROOT_FIELD,
+                if has_root { "added" } else { "removed" },
+            ));
+        }
+        changes.extend(of_copies(old, new));
+    }
+    changes
+}
+
+/// Returns a change for each unknown part of a document that is not the same in both versions.
+pub(super) fn of_gaps(subject: &str, old: &Gaps, new: &Gaps) -> Vec<SchemaChange> {
+    let changed = new
+        .iter()
+        .filter(|(why, data)| old.get(*why) != Some(data))
+        .map(|(why, _)| why.clone());
+    let ended = old
+        .keys()
+        .filter(|why| !new.contains_key(*why))
+        .map(|why| format!("in the old configset, {why}"));
+    changed
+        .chain(ended)
+        .map(|why| SchemaChange::new(Effect::Unknown, subject, why))
+        .collect()
+}
+
+/// Returns the worst effect that a new definition has on the values which were indexed under the old one.
+pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange> {
+    let change = |effect, cause: String| Some(SchemaChange::new(effect, narrower(old, new), cause));
+    let analyzer = old.field_type.analyzer.difference(&new.field_type.analyzer);
+    let is_same_class = old.field_type.class == new.field_type.class;
+    let (before, after) = match (old.form(), new.form()) {
+        (Ok(before), Ok(after)) => (before, after),
+        (_, Err(why)) | (Err(why), _) => {
+            let is_same = is_same_class
+                && analyzer.is_none()
+                && old.stated_attributes() == new.stated_attributes()
+                && old.field_type.version.total_cmp(&new.field_type.version).is_eq()
+                && (!old.field_type.class.is_empty() || old.field_type.name == new.field_type.name);
+            return if is_same {
+                None
+            } else {
+                change(Effect::Unknown, format!("changed, and {why}"))
+            };
+        }
+    };
+
+    let is_vector = |field: &Field| field.field_type.family == Some(Family::Vector) && field.is("indexed");
+    let is_other_vector = is_vector(old) != is_vector(new)
+        || (is_vector(new) && !differences(old, new, &VECTOR_PROPERTIES).is_empty());
+    if before != after || is_other_vector {
+        let effect = if is_same_class && !is_other_vector {
+            Effect::Refuses
+        } else {
+            Effect::RefusesAndFails
+        };
+        return change(effect, cause(old, new));
+    }
+    if !is_same_class
+        && ![old, new]
+            .iter()
+            .all(|field| field.field_type.family.is_some_and(Family::is_textual))
+    {
+        return change(Effect::Misreads, cause(old, new));
+    }
+
+    // The values of a field that is only stored depend on no other property.
+    if after == Form::default() && !new.is("indexed") {
+        return None;
+    }
+    let mut causes = differences(old, new, &VALUE_PROPERTIES);
+    if after.postings >= Postings::Positions && old.is("multiValued") {
+        causes.extend(differences(old, new, &["positionIncrementGap"]));
+    }
+    if old.is("indexed") != new.is("indexed") {
+        causes.push(cause(old, new));
+    }
+    causes.extend(analyzer);
+    if causes.is_empty() {
+        return None;
+    }
+    change(Effect::NeedsReindex, causes.join(", "))
+}
+
+/// Returns the requests that a field no longer accepts, unless a change of its form already says so.
+fn of_requests(old: &Field, new: &Field) -> Option<SchemaChange> {
+    let form = new.form().ok()?;
+    if old.form() != Ok(form) {
+        return None;
+    }
+    if old.is("multiValued") && !new.is("multiValued") {
+        return Some(SchemaChange::new(
+            Effect::RefusesSeveralValues,
+            narrower(old, new),
+            "multiValued true -> false",
+        ));
+    }
+    let loses_sorting = old.can_sort() && !new.can_sort() && form != Form::default();
+    loses_sorting.then(|| {
+        SchemaChange::new(
+            Effect::BreaksSorting,
+            narrower(old, new),
+            format!(
+                "uninvertible true -> false{}, without docValues",
+                version_note(old, new)
+            ),
+        )
+    })
+}
+
+fn of_copies(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
+    let has_source = |schema: &Schema, source: &str| {
+        schema.lookup(source).is_some()
+            || (source.contains('*') && schema.names().any(|name| is_match(source, name)))
+    };
+    let mut changes = Vec::new();
+    for (source, destination) in new.copies.difference(&old.copies) {
+        // No old document has a field that is new itself.
+        if has_source(old, source) {
+            changes.push(SchemaChange::new(
+                Effect::LacksCopies,
+                source,
+                format!("new copyField to {destination}"),
+            ));
+        }
+    }
+    for (source, destination) in old.copies.difference(&new.copies) {
+        if has_source(new, source) && new.written(destination).is_some() {
+            changes.push(SchemaChange::new(
+                Effect::StopsCopying,
+                source,
+                format!("no longer copied to {destination}"),
+            ));
+        }
+    }
+    for destination in overfilled(new).difference(&overfilled(old)) {
+        changes.push(SchemaChange::new(
+            Effect::RefusesSeveralValues,
+            destination,
+            "single-valued, but copyField can give it several values",
+        ));
+    }
+    changes
+}
+
+/// Returns the single-valued fields to which several values can be copied.
+fn overfilled(schema: &Schema) -> BTreeSet<&str> {
+    let mut sources: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (source, destination) in &schema.copies {
+        if !destination.contains('*')
+            && schema
+                .lookup(destination)
+                .is_some_and(|field| !field.is("multiValued"))
+        {
+            sources.entry(destination).or_default().push(source);
+        }
+    }
+    let has_several = |source: &str| {
+        source.contains('*') || schema.lookup(source).is_some_and(|field| field.is("multiValued"))
+    };
+    sources.retain(|_, sources| sources.len() > 1 || has_several(sources[0]));
+    sources.into_keys().collect()
+}
+
+/// Describes the edit that has changed a field's form or class.
+fn cause(old: &Field, new: &Field) -> String {
+    let [before, after] = [old, new].map(|field| &field.field_type);
+    let mut parts = Vec::new();
+    if before.name != after.name {
+        parts.push(format!("{} -> {}", before.name, after.name));
+    } else if before.class != after.class {
+        parts.push(format!("{} -> {}", before.class, after.class));
+    }
+
+    let mut note = String::new();
+    if before.class == after.class {
+        let changed = FORM_PROPERTIES
+            .into_iter()
+            .filter(|name| old.is(name) != new.is(name));
+        parts.extend(changed.map(|name| format!("{name} {} -> {}", old.is(name), new.is(name))));
+        parts.extend(differences(old, new, &VECTOR_PROPERTIES));
+        note = version_note(old, new);
+    }
+    if narrower(old, new) != old.name {
+        note += &format!(" (it matched {} before)", old.name);
+    } else if old.name != new.name {
+        note += &format!(" (it now matches {})", new.name);
+    }
+    parts.join(", ") + &note
+}
+
+fn version_note(old: &Field, new: &Field) -> String {
+    let [before, after] = [old, new].map(|field| field.field_type.version);
+    if before.total_cmp(&after).is_eq() {
+        return String::new();
+    }
+    format!(" (schema version {before:.1} -> {after:.1})")
+}
+
+fn differences(old: &Field, new: &Field, properties: &[&str]) -> Vec<String> {
+    let shown = |value: &str| if value.is_empty() { "unset" } else { value }.to_owned();
+    let changed = properties
+        .iter()
+        .filter(|name| !old.property(name).eq_ignore_ascii_case(new.property(name)));
+    changed
+        .map(|name| {
+            format!(
+                "{name} {} -> {}",
+                shown(old.property(name)),
+                shown(new.property(name))
+            )
+        })
+        .collect()
+}
+
+/// Returns the name of the definition that shadows the other.
+fn narrower<'a>(old: &'a Field, new: &'a Field) -> &'a str {
+    std::cmp::max_by_key(&old.name, &new.name, |name| (!name.contains('*'), name.len()))
+}

@@ -1,0 +1,200 @@
+//! Findings for pairs of configsets. The slow tests compare the rules with a real Solr.
+
+use serde_json::{Value, json};
+
+use super::index::Index;
+use super::{Indexes, SchemaCheck};
+use crate::model::{SecretPaths, ZnodePath};
+use crate::solr::xml::FileSet;
+
+const TYPES: &str = "<fieldType name='string' class='solr.StrField'/><fieldType name='own' class='com.example.Own'/>
+    <fieldType name='pint' class='solr.IntPointField'/><fieldType name='plong' class='solr.LongPointField'/>
+    <fieldType name='pfloat' class='solr.FloatPointField'/><fieldType name='ignored' class='solr.StrField' indexed='false' stored='false'/>
+    <fieldType name='text' class='solr.TextField'><analyzer><filter name='stop' words='stop.txt'/></analyzer></fieldType>";
+const INT: &str = "------------:1:1:4";
+const LONG: &str = "------------:1:1:8";
+
+fn files(fields: &str, more: &[(&str, &str)]) -> FileSet {
+    let schema = format!("<schema version='1.6'>{TYPES}{fields}</schema>");
+    let all = [&[("schema.xml", &*schema), ("solrconfig.xml", "<config/>")], more].concat();
+    FileSet(
+        all.iter()
+            .map(|(name, text)| (name.to_string(), text.as_bytes().to_vec().into()))
+            .collect(),
+    )
+}
+
+fn price(kind: &str) -> String {
+    format!("<field name='price' type='{kind}'/>")
+}
+
+fn include(href: &str) -> String {
+    format!("<include xmlns='http://www.w3.org/2001/XInclude' href='{href}'/>")
+}
+
+fn check(before: &FileSet, after: &FileSet, secret: &SecretPaths) -> SchemaCheck {
+    let mut check = SchemaCheck::new(&ZnodePath::fixed("/configs/shop"), before, after, secret);
+    check.users.collections = vec!["products".to_owned()];
+    check.may_block = true;
+    check
+}
+
+fn messages(before: &FileSet, after: &FileSet) -> String {
+    let findings = check(before, after, &SecretPaths::default()).findings(None);
+    findings
+        .into_iter()
+        .map(|finding| finding.message)
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+/// Returns the status of a collection with one shard for each of these flags of `price`.
+fn status(flags: &[&str]) -> Value {
+    let shard = |flags| match flags {
+        "down" => json!({"leader": {}}),
+        "empty" => json!({"leader": {"segInfos": {"segments": {}}}}),
+        "other" => json!({"leader": {"segInfos": {"segments": {"_0": {"fields": {}}}}}}),
+        "unopened" => json!({"leader": {"segInfos": {"segments": {"_0": {}}}}}),
+        _ => {
+            json!({"leader": {"segInfos": {"segments": {"_0": {"fields": {"price": {"flags": flags, "docCount": 0}}}}}}})
+        }
+    };
+    json!({"shards": flags.iter().map(|flags| (*flags, shard(*flags))).collect::<Value>()})
+}
+
+#[test]
+fn the_segments_decide() {
+    let [int, long, float, ignored] = &["pint", "plong", "pfloat", "ignored"].map(price);
+    let key = "<uniqueKey>id</uniqueKey>";
+    let cases: [(&str, &str, &[&str], bool); 16] = [
+        (int, long, &["empty", INT], true),
+        (int, long, &["other"], false),
+        (int, long, &[LONG], false),
+        (int, long, &[LONG, INT], true),
+        (int, long, &[LONG, "down"], true),
+        (int, long, &["unopened"], true),
+        (int, long, &["???"], true),
+        (int, long, &[], true),
+        (int, float, &[INT], true),
+        ("", long, &[INT], true),
+        ("", long, &[LONG], false),
+        ("", long, &["down"], false),
+        (ignored, long, &["down"], false),
+        ("", "<dynamicField name='p*' type='plong'/>", &[INT], true),
+        ("", key, &["other"], true),
+        ("", key, &["empty"], false),
+    ];
+    for (before, after, flags, blocks) in cases {
+        let indexes = Indexes {
+            by_collection: [("products".to_owned(), Index::of(&status(flags)))].into(),
+            is_repeated: false,
+        };
+        let findings =
+            check(&files(before, &[]), &files(after, &[]), &SecretPaths::default()).findings(Some(&indexes));
+        assert_eq!(
+            findings.iter().any(|finding| finding.blocks),
+            blocks,
+            "{before} {after} {flags:?}"
+        );
+    }
+}
+
+#[test]
+fn included_fields_with_one_cause_are_one_finding() {
+    let [before, after] = ["pint", "plong"].map(|kind| {
+        let fields = format!(
+            "\u{feff}<fields>\r\n{}<dynamicField name='*_i' type='{kind}'/></fields>",
+            price(kind)
+        );
+        files(
+            &include("a/list.xml"),
+            &[("a/list.xml", &include("../fields.xml")), ("fields.xml", &fields)],
+        )
+    });
+    assert_eq!(
+        messages(&before, &after),
+        "*_i, price: pint -> plong. If products holds these fields, Solr would refuse new documents and fail queries on them."
+    );
+    let withheld = format!(
+        "{:?}",
+        check(&before, &after, &SecretPaths::everything()).findings(None)
+    );
+    assert!(withheld.contains("encrypted") && !withheld.contains("price") && !withheld.contains("plong"));
+}
+
+#[test]
+fn only_the_words_of_a_resource_count() {
+    let with = |words| files(&price("text"), &[("stop.txt", words)]);
+    assert_eq!(
+        messages(&with("a\nthe\n"), &with("\u{feff}# Articles\r\nthe \r\n\r\na")),
+        ""
+    );
+    assert!(messages(&with("a\nthe\n"), &with("a\n")).starts_with("price: stop.txt changed"));
+}
+
+#[test]
+fn an_unknown_part_is_reported_only_if_it_changed() {
+    let laughs = format!(
+        "<!DOCTYPE a [<!ENTITY a 'ha'><!ENTITY b '{}'><!ENTITY c '{}'>]><a>{}</a>",
+        "&a;".repeat(99),
+        "&b;".repeat(99),
+        "&c;".repeat(99)
+    );
+    let parts = [
+        ("loop.xml", &*include("schema.xml")),
+        ("laughs.xml", &laughs),
+        ("deep.xml", &("<a>".repeat(70) + &"</a>".repeat(70))),
+        ("one.xml", "<a/>"),
+        ("many.xml", &include("one.xml").repeat(100)),
+        (
+            "entity.xml",
+            "<!DOCTYPE a [<!ENTITY b SYSTEM 'file:///etc/passwd'>]><a>&b;</a>",
+        ),
+    ];
+    for (fields, why) in [
+        (price("own"), "custom or unknown class"),
+        (price("${type:pint}"), "${property}"),
+        (include("gone.xml"), "gone.xml is missing"),
+        (include("../one.xml"), "outside the configset"),
+        (include("file:///etc/passwd"), "outside the configset"),
+        (include("entity.xml"), "outside the configset"),
+        (include("loop.xml"), "cycle of includes"),
+        (include("laughs.xml"), "entities expand"),
+        (include("deep.xml"), "levels deep"),
+        (include("many.xml").repeat(100), "limit of 1000 includes"),
+    ] {
+        let after = files(&fields, &parts);
+        let said = messages(&files(&price("pint"), &parts), &after);
+        assert!(
+            said.contains(why) && said.contains("cannot judge") && !said.contains("removed"),
+            "{why}: {said}"
+        );
+        assert_eq!(
+            messages(
+                &after,
+                &files(&(fields + "<field name='new' type='pint'/>"), &parts)
+            ),
+            ""
+        );
+    }
+}
+
+#[test]
+fn parameters_may_use_aliases_macros_and_local_parameters() {
+    let with = |parameters: &str| {
+        let config = format!(
+            "<config><requestHandler name='/a'><lst name='defaults'>{parameters}</lst></requestHandler></config>"
+        );
+        files(
+            &(price("pint") + "<dynamicField name='*_s' type='string'/>"),
+            &[("solrconfig.xml", &config)],
+        )
+    };
+    let valid = "<str name='qf'>price^2 a_s who ${more:a b} $other t_${lang}</str><str name='f.who.qf'>price</str>
+        <arr name='facet.field'><str>{!ex=a key='The price'}price</str></arr><str name='update.chain'>${chain}</str>";
+    assert_eq!(messages(&with(""), &with(valid)), "");
+    assert_eq!(
+        messages(&with(""), &with(&valid.replace("}price", "}prize"))),
+        "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail."
+    );
+}

@@ -1,0 +1,211 @@
+//! A schema that would break an index is refused, and so is a commit after which a search handler fails.
+
+use serde_json::json;
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::desk::request;
+use crate::support::commands::solr_mock::Shop;
+
+const FINDING: &str = "price: Int -> Float. shop holds this field, so Solr would misread the old values, and return wrong results.";
+
+fn schema(kind: &str) -> String {
+    format!(
+        "<schema version='1.6'><fieldType name='{kind}' class='solr.{kind}PointField'/><field name='price' type='{kind}'/></schema>"
+    )
+}
+
+fn commit(shop: &Shop, kind: &str, handler: &str) -> String {
+    let config = format!(
+        "<config><requestHandler name='/select' class='solr.SearchHandler'>{handler}</requestHandler>\
+         <requestHandler name='/../logs/select' class='solr.SearchHandler'/></config>"
+    );
+    shop.scene.commit(
+        "next",
+        &[
+            (
+                "treekeeper.toml",
+                "[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n",
+            ),
+            ("c/logs/solrconfig.xml", "<config/>"),
+            ("c/shop/solrconfig.xml", &config),
+            ("c/shop/managed-schema.xml", &schema(kind)),
+        ],
+    )
+}
+
+/// Returns a Solr whose index holds `price` as an integer.
+fn indexed() -> Shop {
+    let shop = Shop::new("");
+    commit(&shop, "Int", "");
+    shop.run("sync").expect(0);
+    shop.node().fields.insert("price", "------------:1:1:4");
+    shop.node().requests.clear();
+    shop
+}
+
+fn requests(shop: &Shop, word: &str) -> usize {
+    shop.node()
+        .requests
+        .iter()
+        .filter(|head| head.contains(word))
+        .count()
+}
+
+#[test]
+fn only_the_override_deploys_it_and_no_incident_is_blocked() {
+    let shop = indexed();
+    shop.run("export --snapshot live.json").expect(0);
+    commit(&shop, "Float", "");
+    for command in ["plan", "plan --json", "plan --format markdown"] {
+        assert!(shop.said(command, 0).contains(FINDING), "{command}");
+    }
+    assert!(
+        shop.said("plan --against live.json", 0)
+            .contains("price: Int -> Float. If a collection of shop holds")
+    );
+    for command in [
+        "sync",
+        "sync --force",
+        "sync --repair",
+        "sync --allow-reindex logs",
+    ] {
+        let said = shop.said(command, 3);
+        assert!(
+            said.contains(&format!("refused[TK1031]: {FINDING}")) && said.contains("--allow-reindex shop"),
+            "{said}"
+        );
+    }
+
+    assert!(
+        shop.said("sync --allow-reindex shop", 0)
+            .contains(&format!("warning: {FINDING}"))
+    );
+    assert!(shop.said("audit", 0).contains("allowing a reindex of shop"));
+    shop.scene
+        .session
+        .set("/configs/shop/managed-schema.xml", schema("Long").as_bytes());
+    for command in ["sync --repair", "restore 4", "rollback 1"] {
+        assert!(shop.said(command, 0).contains("warning: price: "), "{command}");
+    }
+}
+
+#[test]
+fn an_outage_blocks_all_but_the_return_to_the_loaded_schema() {
+    let shop = indexed();
+    shop.node().outage = Some(503);
+    commit(&shop, "Float", "");
+    assert!(
+        shop.said("sync", 3)
+            .contains("cannot be checked: URL responded with 503")
+    );
+    shop.run("sync --allow-reindex shop").expect(8);
+    commit(&shop, "Double", "");
+    shop.run("sync").expect(3);
+    commit(&shop, "Int", "");
+    shop.run("sync").expect(8);
+
+    shop.scene.configure("");
+    commit(&shop, "Double", "");
+    assert!(
+        shop.said("sync", 0)
+            .contains("warning: price: Int -> Double. If shop holds")
+    );
+}
+
+#[test]
+fn an_interrupted_sync_keeps_the_override() {
+    let shop = indexed();
+    let next = commit(&shop, "Float", "");
+    let mut state = shop.scene.session.json("/treekeeper/state");
+    state["phase"] = json!("applying");
+    state["to"] = json!(next);
+    for (granted, exit) in [(&shop.first, 3), (&next, 0)] {
+        state["grants"] = json!({"commit": granted, "allow_reindex": ["shop"]});
+        shop.scene
+            .session
+            .set("/treekeeper/state", state.to_string().as_bytes());
+        shop.run("sync").expect(exit);
+    }
+}
+
+#[test]
+fn the_daemon_asks_once_and_an_admin_overrides() {
+    let shop = indexed();
+    let next = commit(&shop, "Float", "");
+    let made = shop.run("token new ada --role admin").expect(0);
+    shop.scene.treekeeper.file("tokens", &made.stdout);
+    let token = made.stderr.rsplit(' ').next().unwrap();
+    let (_daemon, address) = shop.serve(&["--tokens", "tokens"]);
+    let send = |line: &str, body| {
+        request(
+            &address,
+            &format!("{line} HTTP/1.0\r\nAuthorization: Bearer {}", token.trim()),
+            body,
+        )
+        .1
+    };
+    let locks = || {
+        shop.scene
+            .session
+            .try_get("/ZktoolsLocks/,hosts")
+            .unwrap()
+            .1
+            .cversion
+    };
+    let before = locks();
+    wait("three polls", || locks() >= before + 6);
+    assert_eq!(requests(&shop, "COLSTATUS"), 1);
+    assert_eq!(requests(&shop, "/select"), 0);
+
+    let page = send("GET /plan", "");
+    assert!(
+        page.contains("allow_reindex=shop\">Allow reindex") && page.contains("shop holds this field"),
+        "{page}"
+    );
+    let form = format!("commit={next}&allow_reindex=shop");
+    assert!(send(&format!("GET /orders/sync?{form}"), "").contains("--allow-reindex shop"));
+    send("POST /orders/sync", &form);
+    wait("the commit", || shop.version() == next.as_str());
+}
+
+#[test]
+fn only_a_handler_that_answered_before_fails_a_commit() {
+    for (before, after, setting, exit, words) in [
+        (200, 400, "", 9, "/select now responds with 400"),
+        (200, 500, "", 9, "Rolled back"),
+        (200, 503, "", 0, "was checked: URL responded with 503"),
+        (400, 500, "", 0, "Reloaded"),
+        (403, 400, "", 0, "permission `read`"),
+        (200, 404, "check_handlers = false", 0, "Reloaded"),
+    ] {
+        let shop = indexed();
+        shop.configure(setting);
+        shop.node()
+            .loaded
+            .insert("shop".to_owned(), format!("responds='{before}'"));
+        commit(&shop, "Int", &format!("<x responds='{after}'/>"));
+        let said = shop.said("sync", exit);
+        assert!(said.contains(words), "{said}");
+        assert_eq!(requests(&shop, "COLSTATUS") + requests(&shop, "logs/select"), 0);
+    }
+}
+
+#[test]
+fn validate_names_the_line_of_a_contradiction() {
+    let shop = indexed();
+    commit(
+        &shop,
+        "Int",
+        "<lst name='defaults'>\n<str name='df'>prize</str></lst>",
+    );
+    let said = shop
+        .scene
+        .treekeeper
+        .run_in(&shop.scene.repository.path(), &["validate", "."])
+        .expect(0)
+        .stderr;
+    assert!(
+        said.contains("prize is not a field") && said.contains("solrconfig.xml:2"),
+        "{said}"
+    );
+}

@@ -1,0 +1,243 @@
+//! Each kind of schema change is applied to a collection with data, and its finding is compared with what Solr then does.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::Shop;
+use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
+use crate::support::server::Server;
+
+const SCHEMA: &str = "<schema name='s' version='1.6'><uniqueKey>id</uniqueKey>
+<fieldType name='key' class='solr.StrField' docValues='true'/>
+<fieldType name='string' class='solr.StrField'/><fieldType name='keyword' class='solr.StrField'/>
+<fieldType name='pint' class='solr.IntPointField' docValues='true'/>
+<fieldType name='plong' class='solr.LongPointField' docValues='true'/>
+<fieldType name='pfloat' class='solr.FloatPointField' docValues='true'/>
+<fieldType name='pdouble' class='solr.DoublePointField' docValues='true'/>
+<fieldType name='pdate' class='solr.DatePointField' docValues='true'/>
+<fieldType name='tint' class='solr.TrieIntField' docValues='true'/>
+<fieldType name='knn' class='solr.DenseVectorField' vectorDimension='3' similarityFunction='cosine'/>
+<fieldType name='whole' class='solr.TextField'><analyzer><tokenizer name='keyword'/></analyzer></fieldType>
+<fieldType name='text' class='solr.TextField'>
+  <analyzer type='index'><tokenizer name='standard'/><filter name='stop' words='stopwords.txt'/><!--A--></analyzer>
+  <analyzer type='query'><tokenizer name='standard'/><filter name='stop' words='stopwords.txt'/><!--A--><!--Q--></analyzer>
+</fieldType>
+<field name='id' type='key'/><field name='sku' type='key'/><field name='_version_' type='plong'/>
+<field name='all' type='key'/><field name='main' type='key'/><field name='kind' type='key'/>
+FIELD<!--S--></schema>";
+
+const CONFIG: &str = "<config><luceneMatchVersion>9.0</luceneMatchVersion>
+<updateHandler><updateLog/></updateHandler><query><filterCache size='512'/></query>
+<requestHandler name='/select' class='solr.SearchHandler'><lst name='defaults'><str name='df'>id</str></lst></requestHandler>
+<requestHandler name='/plain' class='solr.SearchHandler'><lst name='defaults'>
+  <str name='df'>main</str><str name='facet'>true</str><str name='facet.field'>kind</str></lst></requestHandler>
+<requestHandler name='/find' startup='lazy' class='solr.SearchHandler'><lst name='defaults'>
+  <str name='defType'>edismax</str><str name='qf'>sku^2</str></lst></requestHandler><!--C--></config>";
+
+/// The result, the definition of `a_num_s`, and either its new definition or a replacement in all files.
+///
+/// - `refuses`: the sync is blocked, and after the override Solr refuses the document.
+/// - `misreads`: the sync is blocked, and after the override Solr gives other results.
+/// - `warns`: there is a warning, and Solr gives other results or refuses the document for another reason.
+/// - `fails`: a handler no longer answers, and the commit is rolled back.
+/// - `harmless`: there is no finding, and no difference.
+const CASES: &str = "\
+refuses  | string | text
+refuses  | text | string
+refuses  | string | pint
+refuses  | pint | plong
+refuses  | tint | pint
+refuses  | string | string docValues='true'
+refuses  | key | key docValues='false'
+refuses  | pint | pint docValues='false'
+refuses  | key | key multiValued='true'
+refuses  | key multiValued='true' | key
+refuses  | pint | pint multiValued='true'
+refuses  | key indexed='false' | key
+refuses  | string indexed='false' | string
+refuses  | key | key indexed='false'
+refuses  | pint | pint indexed='false'
+refuses  | text | text omitTermFreqAndPositions='true'
+refuses  | text | text omitPositions='true'
+refuses  | text | text storeOffsetsWithPositions='true'
+refuses  | text storeOffsetsWithPositions='true' | text
+refuses  | text | text omitNorms='true'
+refuses  | text | text termVectors='true'
+refuses  | knn | Dimension='3' => Dimension='4'
+refuses  | knn | cosine => euclidean
+refuses  | string | '1.6' => '1.7'
+refuses  | * | <!--S--> => <dynamicField name='*_num_s' type='pint'/>
+refuses  | * | <!--S--> => <dynamicField name='a_n*' type='pint'/>
+refuses  | * | <!--S--> => <field name='a_num_s' type='text'/>
+misreads | pint | pfloat
+misreads | plong | pdouble
+misreads | plong | pdate
+misreads | string | >id< => >sku<
+misreads | string | <!--S--> => <field name='_root_' type='key'/>
+warns    | text | <!--A--> => <filter name='porterStem'/>
+warns    | text | whole
+warns    | text | with => within
+warns    | string | <!--S--> => <copyField source='sku' dest='all'/>
+warns    | string | <!--S--> => <field name='new' type='key' required='true'/>
+warns    | string | 'a_num_s' => 'other'
+warns    | string | /find => /search
+warns    | string | <!--C--> => <initParams path='/update/**'><lst name='defaults'><str name='update.chain'>x</str></lst></initParams>
+warns    | string | <!--S--> => <copyField source='sku' dest='all'/><copyField source='id' dest='all'/>
+warns    | string docValues='false' | '1.6' => '1.7'
+fails    | string | 'main' => 'other'
+fails    | string | 'kind' => 'other'
+fails    | string | sku^2 => skus^2
+fails    | string | 'lazy' class='solr.Search => 'lazy' class='solr.Serch
+harmless | string | <!--S--> => <field name='new' type='key'/>
+harmless | string | <!--S--> => <field name='new' type='key' required='true' default='x'/>
+harmless | text | <!--Q--> => <filter name='synonymGraph' synonyms='synonyms.txt'/>
+harmless | string | '512' => '1024'
+harmless | string | keyword
+harmless | text | text indexed='true' omitNorms='false' termVectors='false'
+harmless | text | <tokenizer name='standard' => <tokenizer class='solr.StandardTokenizerFactory'
+harmless | string stored='false' | string
+harmless | string | string stored='false'
+harmless | text | >9.0< => >LATEST<
+harmless | knn | 'cosine' => 'cosine' hnswMaxConnections='20'
+harmless | key | key sortMissingFirst='true'
+harmless | text | text multiValued='true'
+harmless | string | string multiValued='true'";
+
+fn field(definition: &str) -> String {
+    match definition.split_once(' ').unwrap_or((definition, "")) {
+        ("*", _) => "<dynamicField name='*_s' type='key'/>".to_owned(),
+        (name, attributes) => format!("<field name='a_num_s' type='{name}' {attributes}/>"),
+    }
+}
+
+fn commit(shop: &Shop, definition: &str, edit: impl Fn(&str) -> String) {
+    for (name, text) in [
+        (
+            "managed-schema.xml",
+            &*SCHEMA.replace("FIELD", &field(definition)),
+        ),
+        ("solrconfig.xml", CONFIG),
+        ("stopwords.txt", "with\n"),
+    ] {
+        shop.edit(name, |_| edit(text));
+    }
+    shop.commit();
+}
+
+/// Returns the number of hits of several searches; `None` for one that fails.
+fn search(solr: &SolrNode, value: &Value, sorts: bool) -> Vec<Option<u64>> {
+    let by_value = match value.as_str() {
+        Some(text) => format!("select?q=a_num_s:%22{}%22", text.replace(' ', "+")),
+        None => "select?q=%7B!knn+f=a_num_s%7D%5B1,2,3%5D".to_owned(),
+    };
+    let all = if sorts {
+        "select?q=*:*&sort=a_num_s+asc"
+    } else {
+        "select?q=*:*"
+    };
+    let hits = |query| solr.try_ask(&format!("products/{query}"), "").ok()?["response"]["numFound"].as_u64();
+    [&by_value, all, "select?q=all:*", "find?q=x", "plain?q=x"]
+        .map(hits)
+        .into()
+}
+
+fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
+    let run = |arguments: &[&str]| shop.treekeeper.run(arguments);
+    let force = || run(&["sync", "--allow-reindex", "shop"]).expect(0);
+    let add = |sku, value: &Value| {
+        solr.try_ask(
+            "products/update?commit=true",
+            &json!([{"id": "1", "sku": sku, "a_num_s": value}]).to_string(),
+        )
+    };
+
+    // The index is rebuilt as the manual says.
+    commit(shop, before, str::to_owned);
+    force();
+    solr.ask("products/update?commit=true", r#"{"delete": {"query": "*:*"}}"#);
+    solr.ask("admin/collections?action=RELOAD&name=products", "");
+    let value = match before {
+        "knn" => json!([1, 2, 3]),
+        "text" => json!("running with dogs"),
+        _ => json!("30"),
+    };
+    add("a", &value).unwrap();
+    let search = || search(solr, &value, after.contains("1.7"));
+    let results = search();
+
+    match after.split_once(" => ") {
+        Some((from, to)) => commit(shop, before, |text| text.replace(from, to)),
+        None => commit(shop, after, str::to_owned),
+    }
+    let exit = match expected {
+        "refuses" | "misreads" => 3,
+        "fails" => 9,
+        _ => 0,
+    };
+    let reply: Value = serde_json::from_str(&run(&["sync", "--json"]).expect(exit).stdout).unwrap();
+    println!("  {} {}", reply["reasons"], reply["warnings"]);
+    if expected != "fails" {
+        assert_eq!(reply["schema_findings"].is_null(), expected == "harmless");
+    }
+    if exit == 3 {
+        assert_eq!(search(), results);
+        force();
+    }
+
+    let old_results = search();
+    let added = add(
+        "b",
+        &if after.ends_with("Dimension='4'") {
+            json!([1, 2, 3, 4])
+        } else {
+            value.clone()
+        },
+    );
+    let is_refused = added
+        .as_ref()
+        .is_err_and(|error| error.contains("cannot change field"));
+    assert_eq!(is_refused, expected == "refuses", "{added:?}");
+    let works = added.is_ok() && old_results == results && search() == results;
+    assert_eq!(
+        works,
+        matches!(expected, "fails" | "harmless"),
+        "{added:?} {results:?} {old_results:?}"
+    );
+
+    // The segments show that a revert is safe, unless they do not show the difference.
+    if is_refused && before != "knn" {
+        commit(shop, before, str::to_owned);
+        assert!(!run(&["plan"]).expect(0).stderr.contains("TK1031"));
+    }
+}
+
+fn check_all(version: &'static str) {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::of_version(version, &connect, "");
+    solr.open_shop(1);
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    for case in CASES.lines() {
+        println!("{case}");
+        fs::write(shop.repository.path().join("README"), case).unwrap();
+        check(
+            &solr,
+            &shop,
+            case.split('|')
+                .map(str::trim)
+                .collect::<Vec<_>>()
+                .try_into()
+                .unwrap(),
+        );
+    }
+}
+
+#[test]
+fn every_finding_is_true_on_solr_9() {
+    check_all(SOLR_9);
+}
+
+#[test]
+fn every_finding_is_true_on_solr_10() {
+    check_all(SOLR_10);
+}

@@ -253,7 +253,6 @@ impl Driver<'_> {
                 }
             }
             Request::Reopen => Answer::Cluster(self.link.reopen().await?),
-            Request::ReadBack(plan) => Answer::Differing(zk::differing(session, &plan).await?),
             Request::Release => {
                 self.link.must_close = true;
                 self.link.lock.release(session).await?;
@@ -400,7 +399,6 @@ impl Driver<'_> {
             Request::Commit(commitment) => {
                 ("applying changes", Amount::Known(commitment.plan().changes.len()))
             }
-            Request::ReadBack(plan) => ("verifying changes", Amount::Known(plan.changes.len())),
             // The other requests are fast, because they do not depend on the size of the tree.
             _ => ("", Amount::Uncounted),
         };

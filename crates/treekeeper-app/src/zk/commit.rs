@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::exchange::{Pipeline, ReadBack, ServerCheck, ZkReply};
+use treekeeper_core::exchange::{Pipeline, ServerCheck, ZkReply};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
 use treekeeper_core::plan::Plan;
@@ -107,12 +107,4 @@ pub(super) async fn accepts(session: &Session, plan: &Arc<Plan>) -> Result<bool,
         session.run(&mut check).await?,
         ServerCheckAnswer::Accepted
     ))
-}
-
-/// Reads every node that the plan changed and returns the paths of those that differ from the plan.
-///
-/// # Errors
-/// NoAuth, a lost session, the request deadline.
-pub async fn differing(session: &Session, plan: &Arc<Plan>) -> Result<Vec<ZnodePath>, ZkError> {
-    session.run(&mut ReadBack::new(Arc::clone(plan))).await
 }

@@ -180,7 +180,6 @@ impl<'a> Process<'a> {
                 held: self.run(&mut Barrier::new(&self.candidates, TIMEOUT))?,
                 cluster: self.run(&mut ReadCluster::new(Depth::Hosts))?,
             },
-            Request::ReadBack(_) => Answer::Differing(Vec::new()),
             Request::Release => Answer::Done,
             other => unreachable!("nothing here leads to `{}`", other.name()),
         })

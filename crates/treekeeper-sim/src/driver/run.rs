@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use memkeeper::database::Response;
 use treekeeper_core::exchange::{
-    Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadBack, ReadCluster,
-    Release, ServerCheck, WriteOnce,
+    Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
+    ServerCheck, WriteOnce,
 };
 use treekeeper_core::intervention::{self, Command, Intervention};
 use treekeeper_core::model::acl::{Acl, Identity};
@@ -254,7 +254,6 @@ impl Driver<'_> {
                 world.count("sessions opened again");
                 Answer::Cluster(self.reopen().await?)
             }
-            Request::ReadBack(plan) => Answer::Differing(session.run(&mut ReadBack::new(plan)).await?),
             Request::Release => self.release().await?,
             Request::Done(_) => unreachable!("the loop ends before"),
         })

@@ -82,8 +82,6 @@ pub enum Answer {
         /// The cluster after the barrier.
         cluster: ClusterReading,
     },
-    /// Answers `ReadBack` with the znodes that differ from the plan.
-    Differing(Vec<ZnodePath>),
     /// Answers any request that failed without writing anything.
     Failed(Failure),
 }

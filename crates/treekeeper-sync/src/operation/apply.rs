@@ -186,17 +186,16 @@ impl Operation {
         }
     }
 
-    /// Continues after the plan was applied, by reading it back.
+    /// Continues after the plan was applied.
     pub(super) fn applied(&mut self) -> Request {
         self.receipt.outcome = Outcome::Applied;
         self.candidates.clear();
         self.note_applied_backup();
         let plan = self.plan.clone().unwrap_or_default();
-        if plan.changes.is_empty() {
-            return self.verify_acls();
+        if !plan.changes.is_empty() {
+            self.note_drift(&plan);
         }
-        self.note_drift(&plan);
-        self.ask(OperationStep::ReadingBack, Request::ReadBack(plan))
+        self.verify_acls()
     }
 
     fn rejected(&mut self, transaction: usize, operation: Option<usize>, cause: OpFault) -> Request {

@@ -212,7 +212,7 @@ impl Operation {
                         .with_cause(failure),
                 ))
             }
-            OperationStep::ReadingBack | OperationStep::VerifyingAcls => {
+            OperationStep::VerifyingAcls => {
                 self.receipt.warnings.push(format!(
                     "the plan was applied, but could not be verified: {failure}"
                 ));
@@ -232,19 +232,6 @@ impl Operation {
                 self.fail(failure)
             }
         }
-    }
-
-    /// Handles the result of the read-back: a difference is another client's edit.
-    pub(super) fn read_back(&mut self, differing: Vec<ZnodePath>) -> Request {
-        if let Some(first) = differing.first() {
-            self.receipt.warnings.push(format!(
-                "{} znodes were changed by other clients after they were written, starting with \
-                 {}",
-                differing.len(),
-                crate::model::printable(first.as_str())
-            ));
-        }
-        self.verify_acls()
     }
 }
 

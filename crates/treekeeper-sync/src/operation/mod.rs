@@ -153,8 +153,6 @@ pub enum Request {
     Barrier,
     /// On a new session: wait until the lock's candidates are gone, and read the cluster.
     Reopen,
-    /// Read the znodes that the plan changed, and report those that differ from the plan.
-    ReadBack(Arc<Plan>),
     /// Release the lock if it is still held.
     Release,
     /// The operation has finished.
@@ -217,7 +215,6 @@ enum OperationStep {
     Committing,
     AwaitingBarrier,
     Reopening,
-    ReadingBack,
     VerifyingAcls,
     Releasing,
     Finished,
@@ -418,7 +415,6 @@ impl Operation {
                 self.barrier_answered(held, cluster, now)
             }
             (OperationStep::Reopening, Answer::Cluster(cluster)) => self.reopened(cluster),
-            (OperationStep::ReadingBack, Answer::Differing(paths)) => self.read_back(paths),
             (OperationStep::Releasing, Answer::Done) => self.finish(),
             (stage, answer) => unreachable!("the shell answered {stage:?} with {answer:?}"),
         }

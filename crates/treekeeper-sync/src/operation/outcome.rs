@@ -115,7 +115,6 @@ impl Request {
             Request::CheckAccess(_) => "check access",
             Request::Barrier => "barrier",
             Request::Reopen => "reopen",
-            Request::ReadBack(_) => "read back",
             Request::Release => "release",
             Request::Done(_) => "done",
         }

@@ -171,7 +171,6 @@ impl World {
                 held: true,
                 cluster: self.read(),
             },
-            Request::ReadBack(_) => Answer::Differing(Vec::new()),
             Request::ReadStore(_) => Answer::Store(Err("there is none".to_owned())),
             Request::Approve(_) | Request::Prepare { .. } | Request::Release | Request::Done(_) => {
                 Answer::Done
@@ -245,7 +244,6 @@ fn name(request: &Request) -> &'static str {
         Request::CheckAccess(_) => "access",
         Request::Barrier => "barrier",
         Request::Reopen => "reopen",
-        Request::ReadBack(_) => "back",
         Request::Release => "release",
         Request::Done(_) => "done",
     }

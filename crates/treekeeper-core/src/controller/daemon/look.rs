@@ -82,7 +82,7 @@ impl<P: Process> Daemon<P> {
                 .iter_mut()
                 .filter(is_new)
                 .for_each(|heals| heals.deployed(plan));
-            // The sync has just read its changes back.
+            // The watches report any write that follows the sync.
             self.note_deployed(plan);
             self.synced.clone_from(&receipt.revision);
             self.note_roots(receipt);

@@ -51,7 +51,6 @@ pub fn step(request: &Request) -> String {
              write"
                 .to_owned()
         }
-        Request::ReadBack(_) => "verifying the written znodes".to_owned(),
         Request::Release => "releasing the lock".to_owned(),
         Request::Done(_) => "done".to_owned(),
     }

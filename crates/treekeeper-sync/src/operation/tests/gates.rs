@@ -41,7 +41,7 @@ fn lagging() -> ClusterReading {
 #[test]
 fn the_whole_road() {
     insta::assert_snapshot!(World::new().sync(), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -67,7 +67,7 @@ fn all_stop_inside_the_lock() {
 #[test]
 fn force_lifts_the_stop_that_it_read() {
     insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None
     ");
@@ -133,7 +133,7 @@ fn an_equal_version_is_not_the_end_while_batches_are_left() {
         applying("dead", 1, 2),
     ));
     insta::assert_snapshot!(world.sync(), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -172,7 +172,7 @@ fn a_lagging_host_refuses_before_anything_is_prepared_and_inside_the_lock() {
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -182,7 +182,7 @@ fn a_repair_waits_for_no_host() {
     let mut reading = at(&format!("\"{NEW}\""));
     reading.hosts = vec![host("web", "older")];
     insta::assert_snapshot!(first(reading.clone()).reading(reading).sync_with(|options, _| options.policy.intent = Intent::Repair), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -194,7 +194,7 @@ fn a_lagging_host_does_not_refuse_while_the_version_is_false() {
         ..at("false")
     };
     insta::assert_snapshot!(first(reading).sync(), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -210,7 +210,7 @@ fn an_older_commit_is_fetched_once_more_and_refused() {
     refused: NEW is older than the deployed commit OLD
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.policy.grants.rewind = true), @"
-    read fetch relate fetch relate files read lock read observe files commit back
+    read fetch relate fetch relate files read lock read observe files commit
     applied
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.wanted = CommitChoice::Named), @"
@@ -245,7 +245,7 @@ fn adopt_lifts_repository_and_lock_style() {
         state.lock = LockStyle::Kazoo;
     });
     insta::assert_snapshot!(first(reading).sync_with(|options, _| options.policy.grants.adopt = true), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -395,7 +395,7 @@ fn batches_ask_the_acls_first() {
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     insta::assert_snapshot!(World { denied: Vec::new(), ..world() }.sync_with(small), @"
-    read fetch relate files read lock read observe files access commit back
+    read fetch relate files read lock read observe files access commit
     applied
     ");
 }
@@ -407,7 +407,7 @@ fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_eve
         ..old()
     };
     insta::assert_snapshot!(inside(gone.clone()).reading(old()).sync(), @"
-    read fetch relate files read lock read prepare read observe files commit back
+    read fetch relate files read lock read prepare read observe files commit
     applied
     ");
     insta::assert_snapshot!(inside(gone).sync(), @"
@@ -420,7 +420,7 @@ fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_eve
 #[test]
 fn an_edit_asks_only_for_the_stop_and_the_lock() {
     insta::assert_snapshot!(World::new().edit(), @"
-    read lock read observe commit back
+    read lock read observe commit
     applied
     ");
     insta::assert_snapshot!(first(at("null")).edit(), @"

@@ -44,7 +44,7 @@ fn what_fell_out_already_is_left_alone() {
       delete /lock/ours @0
     "#);
     insta::assert_snapshot!(world.reported(), @"
-    read fetch relate files read lock read observe files commit read observe commit back
+    read fetch relate files read lock read observe files commit read observe commit
     applied
     ");
 }
@@ -156,7 +156,7 @@ fn a_rollback_needs_no_leave_of_history_or_of_the_pin() {
         ..World::new()
     };
     insta::assert_snapshot!(world.sync_with(|options, _| { options.policy.intent = Intent::Rollback; options.wanted = CommitChoice::Named; }), @"
-    read fetch relate files read lock read files observe commit back
+    read fetch relate files read lock read files observe commit
     applied
     warning: OLD cannot be read, so its [ownership] is not honored
     ");

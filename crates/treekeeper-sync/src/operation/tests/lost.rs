@@ -65,7 +65,7 @@ pub(super) fn two_batches(world: World) -> String {
 #[test]
 fn a_conflict_is_planned_again() {
     insta::assert_snapshot!(World::new().answers([rejected(0, 3, OpFault::BadVersion)]).sync(), @"
-    read fetch relate files read lock read observe files commit read observe commit back
+    read fetch relate files read lock read observe files commit read observe commit
     applied
     ");
 }
@@ -154,7 +154,7 @@ fn a_denied_change_is_listed_with_the_others() {
 #[test]
 fn a_lost_reply_of_a_whole_plan_is_a_success() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, whole())]).sync(), @"
-    read fetch relate files read lock read observe files commit barrier back
+    read fetch relate files read lock read observe files commit barrier
     applied
     ");
 }
@@ -162,7 +162,7 @@ fn a_lost_reply_of_a_whole_plan_is_a_success() {
 #[test]
 fn a_lost_request_is_planned_again() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(true, before())]).sync(), @"
-    read fetch relate files read lock read observe files commit barrier observe commit back
+    read fetch relate files read lock read observe files commit barrier observe commit
     applied
     ");
     let world = World::new().answers((0..6).flat_map(|_| [lost(), barrier_answered(true, before())]));
@@ -192,7 +192,7 @@ fn a_lost_request_without_the_lock_wrote_nothing() {
 #[test]
 fn lost_batches_are_counted_by_the_state() {
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, half())])), @"
-    read fetch relate files read lock read observe files access commit barrier observe access commit back
+    read fetch relate files read lock read observe files access commit barrier observe access commit
     applied
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, half())])), @"
@@ -201,7 +201,7 @@ fn lost_batches_are_counted_by_the_state() {
     hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, whole())])), @"
-    read fetch relate files read lock read observe files access commit barrier back
+    read fetch relate files read lock read observe files access commit barrier
     applied
     ");
 }
@@ -281,7 +281,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
         two_batches(world.answers([rejected(2, 1, OpFault::BadVersion)]))
     };
     insta::assert_snapshot!(run(cluster("{\"version\":false,\"note\":1}", applying(SYNC, 1, 2))), @"
-    read fetch relate files read lock read observe files access commit read observe access commit back
+    read fetch relate files read lock read observe files access commit read observe access commit
     applied
     ");
     insta::assert_snapshot!(run(cluster("{\"version\":\"by hand\"}", applying(SYNC, 1, 2))), @"
@@ -314,7 +314,7 @@ fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
 fn a_lost_session_is_reopened() {
     let run = |answer| two_batches(World::new().answers([lost(), session_lost("barrier"), answer]));
     insta::assert_snapshot!(run(reopened(whole())), @"
-    read fetch relate files read lock read observe files access commit barrier reopen back
+    read fetch relate files read lock read observe files access commit barrier reopen
     applied
     warning: the session was lost after everything had been applied
     ");
@@ -380,21 +380,6 @@ fn an_edit_is_looked_for_in_the_tree() {
     read lock read observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier observe commit barrier release
     failed: the plan was sent 6 times, and the connection was lost each time
     hint: find out why connections to ZooKeeper are dropping, then run the same command again
-    ");
-}
-
-#[test]
-fn once_it_is_applied_nothing_makes_it_a_failure() {
-    insta::assert_snapshot!(World::new().answers([broken("back")]).sync(), @"
-    read fetch relate files read lock read observe files commit back
-    applied
-    warning: the plan was applied, but could not be verified: it broke
-    ");
-    let differing = ("back", Answer::Differing(vec![path("/a")]));
-    insta::assert_snapshot!(World::new().answers([differing]).sync(), @"
-    read fetch relate files read lock read observe files commit back
-    applied
-    warning: 1 znodes were changed by other clients after they were written, starting with /a
     ");
 }
 

@@ -34,7 +34,7 @@ fn the_same_repository_read_differently_is_refused_before_anything_is_prepared()
     refused: earlier syncs of this tree read overlays as `merge`, but this one would read overlays as `replace`
     ");
     insta::assert_snapshot!(production(OLD).sync_with(from("./production/")), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }
@@ -59,7 +59,7 @@ fn another_meaning_is_adopted_and_recorded_also_at_the_same_commit() {
         options.policy.grants.adopt = true;
     });
     insta::assert_snapshot!(world.reported(), @"
-    read fetch files read lock read observe commit back
+    read fetch files read lock read observe commit
     applied
     ");
     let written = unchanged::written(&world.commitments[0]);
@@ -76,7 +76,7 @@ fn a_state_that_does_not_say_how_files_were_read_is_taken_over() {
     };
     world.play(from("staging"));
     insta::assert_snapshot!(world.reported(), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
     let written = unchanged::written(&world.commitments[0]);

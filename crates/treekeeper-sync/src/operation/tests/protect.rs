@@ -81,7 +81,7 @@ fn what_is_protected_and_was_in_no_file_belongs_to_others() {
     };
     insta::assert_snapshot!(protecting(vec![("a.zk", "/a\n  /gone\n")]), @"
     /a/keep is kept: it is protected, and no tree file defined it
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
     insta::assert_snapshot!(protecting(vec![("a.zk", "/a\n  /keep\n")]), @"

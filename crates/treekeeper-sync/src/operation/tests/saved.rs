@@ -60,7 +60,7 @@ fn apply_with(
 #[test]
 fn a_saved_plan_is_applied_as_a_sync_applies_it() {
     insta::assert_snapshot!(apply(World::new()), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
     let mut world = World::new();
@@ -137,7 +137,7 @@ fn a_lost_reply_is_decided_and_the_same_plan_sent_again() {
     let before = || cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
     let world = World::new().answers([lost(), barrier_answered(true, before())]);
     insta::assert_snapshot!(apply(world), @"
-    read fetch relate files read lock read observe files commit barrier observe commit back
+    read fetch relate files read lock read observe files commit barrier observe commit
     applied
     ");
 }
@@ -154,7 +154,7 @@ fn the_gates_are_those_of_a_sync() {
     CRITICAL ALL STOP, cluster version is None
     ");
     insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.grants.force = true), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None
     ");
@@ -177,7 +177,7 @@ fn the_gates_are_those_of_a_sync() {
         options.policy.grants.allow_delete = Some(1);
     };
     insta::assert_snapshot!(apply_with(deletes(), deletes(), granted), @"
-    read fetch relate files read lock read observe files commit back
+    read fetch relate files read lock read observe files commit
     applied
     ");
 }

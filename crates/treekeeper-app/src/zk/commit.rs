@@ -6,7 +6,6 @@ use std::time::Instant;
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::exchange::{Pipeline, ServerCheck, ZkReply};
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::{Absent, CommitAnswer, Commitment, OpFault, Restricted, ServerCheckAnswer};
 use treekeeper_core::plan::Plan;
 

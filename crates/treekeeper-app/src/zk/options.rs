@@ -71,6 +71,9 @@ pub struct SessionOptions {
     /// How long one request may take.
     #[default(Duration::from_secs(60))]
     pub request_timeout: Duration,
+    /// The servers' limit on a request, and so on a znode.
+    #[default(treekeeper_core::plan::JUTE_MAXBUFFER)]
+    pub jute_maxbuffer: usize,
     /// The hosts' node; `None` for the one that the cluster names, else `/hosts`.
     pub hosts: Option<HostsPath>,
     /// Whether `hosts` overrides the hosts' znode that the cluster names, as when the cluster is taken over.

@@ -1,6 +1,8 @@
 //! Reads subtrees: sends a reader's batches, a few in flight, and passes it the answers.
 
+use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use treekeeper_core::exchange::{
@@ -107,6 +109,7 @@ pub async fn observe_more(
 fn reader(session: &Session, tree: LiveTree, scope: &Scope, method: ReadMethod) -> TreeReader {
     let limits = ReadLimits {
         chroot_bytes: session.chroot_bytes(),
+        znode_bytes_max: session.jute_maxbuffer,
         ..ReadLimits::default()
     };
     TreeReader::new(tree, scope, method, limits)
@@ -119,14 +122,20 @@ async fn finish(
     expected: &ExpectedChildren,
 ) -> Result<LiveTree, ZkError> {
     let mut in_flight = FuturesOrdered::new();
+    let mut sent = VecDeque::new();
     loop {
         loop {
             let Some(batch) = reader.next(in_flight.len(), &expected.lock()) else {
                 break;
             };
             in_flight.push_back(ask(session, batch));
+            sent.push_back(Instant::now());
         }
-        match in_flight.next().await.transpose()? {
+        let answered = in_flight.next().await.transpose()?;
+        if let Some(sent) = sent.pop_front() {
+            reader.measure(sent.elapsed());
+        }
+        match answered {
             None => return Ok(reader.finish()),
             Some((batch, None)) => reader.read_singly(batch),
             Some((batch, Some(answers))) => {

@@ -28,6 +28,7 @@ use crate::progress::{NOTE, Progress};
 pub struct Session {
     pub(super) client: Client,
     pub(super) request_timeout: Duration,
+    pub(super) jute_maxbuffer: usize,
     /// The configured hosts' znode, and whether it overrides the one that the cluster names.
     pub(super) hosts: (Option<HostsPath>, bool),
     /// As in [`SessionOptions`].
@@ -120,6 +121,7 @@ impl Session {
         Session {
             client,
             request_timeout: options.request_timeout,
+            jute_maxbuffer: options.jute_maxbuffer,
             hosts: (options.hosts.clone(), options.insists_on_hosts),
             listed_hosts: options.listed_hosts.clone(),
             new_acl: options.new_acl.clone(),

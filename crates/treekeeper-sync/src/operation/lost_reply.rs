@@ -3,7 +3,6 @@
 
 use super::{Failure, FailureKind, Goal, Operation, OperationStep, Outcome, Request, Scope, Timestamp};
 use crate::code::Code;
-use crate::model::ZnodePath;
 use crate::model::cluster::{ClusterReading, OUTCOMES_MAX, Phase};
 use crate::model::remedy::{Inspect, Retry};
 

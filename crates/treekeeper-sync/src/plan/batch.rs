@@ -11,6 +11,9 @@ use smart_default::SmartDefault;
 use super::{Change, Plan};
 use crate::model::ZnodePath;
 
+/// The default of a server's `jute.maxbuffer`: the most bytes of a request.
+pub const JUTE_MAXBUFFER: usize = 1_048_575;
+
 /// One transaction: a range of the plan's changes, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
@@ -43,7 +46,7 @@ pub struct BatchLimits {
     #[default(5_000)]
     pub batch_operations_max: usize,
     /// The maximum bytes of any request: above this size, the server drops the connection (`jute.maxbuffer`).
-    #[default(1_048_575)]
+    #[default(JUTE_MAXBUFFER)]
     pub request_bytes_max: usize,
     /// The bytes reserved for the fence, `/hosts` and the state in each transaction.
     pub fence_bytes: usize,

@@ -44,7 +44,7 @@ use crate::model::{DataVersion, DesiredTree, LiveTree, SecretPaths, SharedBytes,
 pub use crate::model::TreeDigest;
 pub use added::added;
 pub use alignment::similarity;
-pub use batch::{Batch, BatchLimits, TooLarge, WireSizes, batches, independent};
+pub use batch::{Batch, BatchLimits, JUTE_MAXBUFFER, TooLarge, WireSizes, batches, independent};
 pub use between::between;
 pub use budget::{DeleteBudget, Loss, LossKind, OverBudget, ROOT_LOSSES_FREE};
 pub use diff::{DiffOptions, Protections, Trim, diff, diff_cached};

@@ -4,7 +4,10 @@
 //! never changes a byte of a frame.
 
 mod carry;
+mod distant;
 pub mod relay;
+
+pub use distant::distant;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -29,6 +29,8 @@ const WARM_UP: usize = 3;
 /// The results of one daemon.
 struct Run {
     push: Samples,
+    /// The processor-seconds of the daemon for each push.
+    processor: Samples,
     fetches: f64,
     peak_bytes: usize,
 }
@@ -67,6 +69,14 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         format!("one: {:.0} MB", megabytes(one.peak_bytes)),
         megabytes(many.peak_bytes.saturating_sub(one.peak_bytes)) / (CLUSTERS - 1) as f64,
         Budget::AtMost(3.0),
+    );
+    let large = run((3 * CLUSTERS, STAGES), options.runs, zookeeper).processor;
+    report.add(
+        "processor time of a push to 300 clusters in stages",
+        large.ms(),
+        format!("to {CLUSTERS}: {}", staged.processor.ms()),
+        large.median() / staged.processor.median(),
+        Budget::AtMost(4.0),
     );
     let [large, small] = [PAGE_CLUSTERS, 3].map(|clusters| page_loads(clusters, zookeeper));
     report.add(
@@ -156,7 +166,11 @@ fn run((clusters, stages): (usize, &str), pushes: usize, zookeeper: &ZooKeeper) 
             .map(|(_, session)| session.try_get("/hosts").unwrap().1.mtime);
         (set.max().unwrap() - sent) as f64 / 1e3
     };
-    let times: Vec<f64> = (1..=WARM_UP + pushes).map(push).collect();
+    let measured = |value| {
+        let before = process::processor_seconds_of(daemon.id());
+        (push(value), process::processor_seconds_of(daemon.id()) - before)
+    };
+    let (times, processor): (Vec<f64>, Vec<f64>) = (1..=WARM_UP + pushes).map(measured).unzip();
     let metrics = send("GET /metrics HTTP/1.1", "");
     let fetches = metrics
         .lines()
@@ -165,6 +179,7 @@ fn run((clusters, stages): (usize, &str), pushes: usize, zookeeper: &ZooKeeper) 
     Run {
         // The first fetch is that of the start.
         fetches: (fetches.unwrap().parse::<f64>().unwrap() - 1.0) / times.len() as f64,
+        processor: Samples::new(processor[WARM_UP..].to_vec()),
         push: Samples::new(times[WARM_UP..].to_vec()),
         peak_bytes: process::status_bytes(&status, "VmHWM:").unwrap(),
     }

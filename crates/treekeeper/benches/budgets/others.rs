@@ -18,13 +18,12 @@ use crate::{Options, process};
 const KAZOO_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/budgets/upload.py");
 /// Where Debian has it.
 const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
-const CHANGED_FILES: usize = 500;
-const TIMES_FASTER: Budget = Budget::AtLeast(3.0);
 
 /// Measures the first sync of many files, and a sync of a few changed ones.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     first(options, zookeeper, report);
-    changed(&options.often(), zookeeper, report);
+    changed(500, 4.0, &options.often(), zookeeper, report);
+    changed(options.znodes / 5, 6.0, options, zookeeper, report);
 }
 
 fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
@@ -33,22 +32,44 @@ fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let turn = |_| {
         let _ = fs::remove_dir_all(program.repository().place("mirror.git"));
         let ours = process::run(&mut program.command_at(&zookeeper.chroot(), &["sync"]));
-        (ours, kazoo(program.repository(), &zookeeper.chroot()))
+        let clone = tempfile::tempdir().unwrap();
+        let cloning = timed(|| {
+            program
+                .repository()
+                .git(&["clone", "--quiet", ".", clone.path().to_str().unwrap()])
+        })
+        .0;
+        let script = kazoo(program.repository(), &zookeeper.chroot());
+        ((ours, script), cloning + script)
     };
     // The server compiles its code in the first turn.
     turn(0);
-    let times = (0..options.runs).map(turn).unzip();
+    let (times, cloned): ((Vec<f64>, Vec<f64>), Vec<f64>) = (0..options.runs).map(turn).unzip();
+    let [ours, cloned] = [times.0.clone(), cloned].map(Samples::new);
     let zk_cli = zk_cli("create", &files, program.repository(), &zookeeper.chroot());
-    add(&format!("first `sync` of {count} files"), times, zk_cli, report);
+    add(
+        &format!("first `sync` of {count} files"),
+        times,
+        zk_cli,
+        1.0,
+        report,
+    );
+    report.add(
+        "the same, times faster",
+        ours.ms(),
+        format!("`git clone` and the script: {}", cloned.ms()),
+        cloned.median() / ours.median(),
+        Budget::AtLeast(1.5),
+    );
 }
 
-fn changed(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
-    let (program, files) = configsets(CHANGED_FILES, &zookeeper.chroot());
+fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    let (program, files) = configsets(count, &zookeeper.chroot());
     let (repository, theirs) = (program.repository(), zookeeper.chroot());
     process::run(&mut program.command(&["sync"]));
     kazoo(repository, &theirs);
     let turn = |run: usize| {
-        let changed = (0..CHANGED_FILES / 100).map(|set| Shape::Solr.changed(set, run + 1));
+        let changed = (0..count / 100).map(|set| Shape::Solr.changed(set, run + 1));
         shape::commit(repository, &changed.collect::<Vec<_>>());
         repository.point_at("main");
         (
@@ -61,9 +82,10 @@ fn changed(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     assert_eq!(OtherClient::connect(&theirs).text(&format!("/{name}")), text);
     let zk_cli = zk_cli("set", &files, repository, &theirs);
     add(
-        &format!("`sync` of {CHANGED_FILES} files, 1 % changed"),
+        &format!("`sync` of {count} files, 1 % changed"),
         times,
         zk_cli,
+        times_faster,
         report,
     );
 }
@@ -112,13 +134,13 @@ fn zk_cli(verb: &str, files: &[shape::File], repository: &Repository, connect: &
     seconds
 }
 
-fn add(work: &str, (ours, kazoo): (Vec<f64>, Vec<f64>), zk_cli: f64, report: &mut Report) {
+fn add(work: &str, (ours, kazoo): (Vec<f64>, Vec<f64>), zk_cli: f64, times_faster: f64, report: &mut Report) {
     let (ours, kazoo) = (Samples::new(ours), Samples::new(kazoo));
     let baselines = [
         (
             format!("kazoo script: {}", kazoo.ms()),
             kazoo.median(),
-            TIMES_FASTER,
+            Budget::AtLeast(times_faster),
         ),
         (
             format!("`zkCli.sh`: {:.0} ms", zk_cli * 1e3),

@@ -1,6 +1,7 @@
 //! Reading and writing a real server: our adapter against a socket with pre-encoded frames, alternating.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
@@ -16,6 +17,8 @@ use treekeeper_core::operation::{
 };
 use treekeeper_core::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::proxy::distant;
+use treekeeper_testkit::runner::Runner;
 
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
@@ -26,7 +29,7 @@ const READ_OPERATIONS: usize = 1_000;
 pub const READS_IN_FLIGHT: usize = 2;
 const SINGLES_IN_FLIGHT: usize = 1_000;
 /// Our least share of the speed of pipelined single reads.
-const READ_SHARE_MIN: f64 = 0.9;
+const READ_TIMES_FASTER: f64 = 4.0;
 const WRITES_IN_FLIGHT: usize = 4;
 /// The required share of the speed of pre-encoded frames.
 pub const SHARE_MIN: f64 = 0.8;
@@ -219,11 +222,48 @@ pub fn read(options: &Options, connect: &str, desired: &DesiredTree, report: &mu
     add_read(desired.tree.len(), &turns, report);
 }
 
+/// Measures a command that reads the tree over a slow link, beside the program that `TREEKEEPER_BENCH_BASELINE` names.
+pub fn read_from_afar(options: &Options, connect: &str, report: &mut Report) {
+    let connect = distant(connect, Duration::from_millis(20));
+    let read = |program: &str| {
+        crate::process::run(&mut Runner::new(program).command(&[
+            "-z",
+            &connect,
+            "export",
+            "--snapshot",
+            "snapshot.json",
+        ]))
+    };
+    let baseline = std::env::var("TREEKEEPER_BENCH_BASELINE").ok();
+    let turn = |_| {
+        (
+            read(env!("CARGO_BIN_EXE_treekeeper")),
+            baseline.as_deref().map_or(f64::NAN, read),
+        )
+    };
+    let (ours, theirs) = (0..options.runs).map(turn).unzip();
+    let [ours, theirs] = [ours, theirs].map(Samples::new);
+    let (text, budget) = match baseline {
+        Some(_) => (
+            format!("the earlier release: {}", theirs.ms()),
+            Budget::AtMost(1.0),
+        ),
+        None => (String::new(), Budget::None),
+    };
+    report.add(
+        "a snapshot of them with a 20 ms round trip",
+        ours.ms(),
+        text,
+        ours.median() / theirs.median(),
+        budget,
+    );
+}
+
 /// Adds the line of reading `znodes` znodes, compared with pre-encoded frames.
 pub fn add_read(znodes: usize, turns: &[[f64; 3]], report: &mut Report) {
     let [ours, singles, multis] = [0, 1, 2].map(|way| Samples::new(turns.iter().map(|it| it[way]).collect()));
     report.add(
-        &format!("read {znodes} znodes, share of the raw speed"),
+        &format!("read {znodes} znodes, times faster"),
         ours.ms(),
         format!(
             "raw single reads of known paths, {SINGLES_IN_FLIGHT} in flight: {}; unbounded multi-reads: {}",
@@ -231,7 +271,7 @@ pub fn add_read(znodes: usize, turns: &[[f64; 3]], report: &mut Report) {
             multis.ms()
         ),
         singles.median() / ours.median(),
-        Budget::AtLeast(READ_SHARE_MIN),
+        Budget::AtLeast(READ_TIMES_FASTER),
     );
 }
 

@@ -211,6 +211,7 @@ impl Settings {
     pub fn connection(&self) -> Result<SessionOptions, Problem> {
         let (keys, limits) = (&self.config.auth, &self.config.limits);
         let options = SessionOptions {
+            jute_maxbuffer: jute_maxbuffer(&self.config.limits)?,
             connect: self.config.zookeeper.clone(),
             credentials: credentials(keys)?,
             tls: keys.tls.as_ref().map(tls_files).transpose()?,
@@ -491,4 +492,14 @@ fn new_acl(key: &AclKey) -> Result<NewAcl, Problem> {
             Problem::configuration(format!("acl in [auth] has {}", printable(&wrong))).with_hint(ACL_HINT)
         })?,
     })
+}
+
+/// Returns the servers' request limit. Our own znodes need the least, and the client accepts no reply above 64 MiB.
+fn jute_maxbuffer(keys: &LimitKeys) -> Result<usize, Problem> {
+    match keys.jute_maxbuffer {
+        bytes @ 65_536..=60_000_000 => Ok(bytes),
+        bytes => Err(Problem::configuration(format!(
+            "`jute_maxbuffer` in [limits] is {bytes}; it must be from 65536 to 60000000"
+        ))),
+    }
 }

@@ -1,7 +1,7 @@
 //! A reader of subtrees that bounds the bytes of the replies in flight.
 //!
-//! A server builds a whole reply in memory, and any znode can hold a megabyte. So the reader first asks for stats, and
-//! then reads data by their sizes, many in one request.
+//! A server builds a whole reply in memory, and any znode can hold a megabyte. So the reader has only a
+//! small window of znodes in flight. Where that is slow or unsafe, it first asks for stats, and then reads by sizes.
 //!
 //! The result is not a snapshot: a znode that disappears while we read is left out, and one that changes
 //! afterwards is caught by the data version in every write. No `sync` is sent: it hung on 3.8.0
@@ -10,8 +10,10 @@
 mod batch;
 mod expected;
 pub(super) mod guesses;
+mod window;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 pub use batch::{Answer, Batch, ReadKind};
 pub use expected::Expected;
@@ -19,9 +21,11 @@ pub use expected::Expected;
 use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;
 use self::guesses::{GuessState, Guesses};
+use self::window::Window;
 use super::{Fault, Found, Stat};
 use crate::model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
 use crate::operation::{OpFault, Scope};
+use crate::plan::JUTE_MAXBUFFER;
 use smart_default::SmartDefault;
 
 /// How many reads a request holds.
@@ -44,20 +48,23 @@ pub struct ReadLimits {
     pub batches_in_flight_max: usize,
     /// Bytes that the chroot adds to each path.
     pub chroot_bytes: usize,
+    /// The server's `jute.maxbuffer`, which no znode exceeds.
+    #[default(JUTE_MAXBUFFER)]
+    pub znode_bytes_max: usize,
 }
 
 /// Bytes of a read in a request, without its path.
 const READ_BYTES: usize = 14;
 /// Bytes of paths in one request; a server drops the connection at 1,048,575 bytes.
 const REQUEST_BYTES_MAX: usize = 512 * 1024;
-/// Bytes of the replies in flight; only a batch that is sent alone can have more.
+/// Bytes of the replies in flight if their sizes are known; only a batch that is sent alone can have more.
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 /// Bytes of the replies to one batch, unless it is a single read.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 /// Bytes of an answer without its data.
 const ANSWER_BYTES: usize = 90;
-/// Bytes of a znode whose size is unknown: the default of `jute.maxbuffer`.
-const UNKNOWN_BYTES: usize = 1 << 20;
+/// Up to this many znodes are not worth a multi-read, on which a server before 3.6 closes the connection.
+const SINGLE_READS_MAX: usize = 4;
 /// Assumed bytes of a child's name, and of a list at least. No stat has the true size, so lists are never read together.
 const NAME_BYTES: usize = 128;
 const LIST_BYTES_MIN: usize = 8 << 10;
@@ -77,8 +84,11 @@ pub struct TreeReader {
     method: ReadMethod,
     limits: ReadLimits,
     tree: LiveTree,
+    window: Window,
     /// Reads whose sizes are unknown, and lists.
     pending: VecDeque<Pending>,
+    /// Lists that were taken out of a multi-read.
+    lists: Vec<Pending>,
     /// Reads of data whose sizes are known.
     sized: VecDeque<Pending>,
     /// Znodes with unknown children; requested last, since expected children may still be coming. Depth first:
@@ -97,6 +107,8 @@ impl TreeReader {
     pub fn new(tree: LiveTree, scope: &Scope, method: ReadMethod, limits: ReadLimits) -> TreeReader {
         let mut reader = TreeReader {
             method,
+            window: Window::new(limits.znode_bytes_max),
+            lists: Vec::new(),
             limits,
             tree,
             pending: VecDeque::new(),
@@ -148,23 +160,37 @@ impl TreeReader {
     /// Correct `expected` children save requests. When nothing is in flight and there is no next request,
     /// everything has been read.
     pub fn next(&mut self, in_flight: usize, expected: &Expected) -> Option<Batch> {
-        let has_room = self.in_flight_bytes + BATCH_BYTES_MAX <= IN_FLIGHT_BYTES_MAX;
-        if in_flight > 0 && !(has_room && in_flight < self.limits.batches_in_flight_max) {
-            return None;
-        }
-        let batch = if self.sized.is_empty() {
-            self.fill_unsized(in_flight, expected)
+        let batch = if self.method == ReadMethod::Batched && self.window.is_usable() && self.sized.is_empty()
+        {
+            self.fill_counted(in_flight, expected)?
         } else {
-            self.fill_sized()
+            let has_room = self.in_flight_bytes + BATCH_BYTES_MAX <= IN_FLIGHT_BYTES_MAX;
+            if in_flight > 0 && !(has_room && in_flight < self.limits.batches_in_flight_max) {
+                return None;
+            }
+            self.pending.extend(self.lists.drain(..));
+            if self.sized.is_empty() {
+                self.fill_unsized(in_flight, expected)
+            } else {
+                self.fill_sized()
+            }
         };
         self.in_flight_bytes += batch.reply_bytes;
         (!batch.is_empty()).then_some(batch)
     }
 
+    /// Records how long the answer to a batch took, by which the reader chooses its method.
+    pub fn measure(&mut self, round_trip: Duration) {
+        self.window.measure(round_trip);
+    }
+
     /// Returns the tree, once all reads are done.
     pub fn finish(self) -> LiveTree {
         debug_assert!(
-            self.pending.is_empty() && self.sized.is_empty() && self.parents.is_empty(),
+            self.pending.is_empty()
+                && self.sized.is_empty()
+                && self.lists.is_empty()
+                && self.parents.is_empty(),
             "nothing is left to be read"
         );
         debug_assert!(self.guesses.are_decided(), "every guess was proved or refuted");
@@ -207,6 +233,51 @@ impl TreeReader {
         }
     }
 
+    /// Returns half a window of reads, so that the server has work while a reply is decoded, or else a batch of lists.
+    fn fill_counted(&mut self, in_flight: usize, expected: &Expected) -> Option<Batch> {
+        let ReadLimits {
+            znode_bytes_max,
+            batch_reads_max,
+            batches_in_flight_max,
+            ..
+        } = self.limits;
+        let znodes = (self.window.znodes / 2)
+            .max(SINGLE_READS_MAX)
+            .min(self.window.znodes)
+            .min(batch_reads_max);
+        let has_room = self.in_flight_bytes <= (self.window.znodes - znodes) * znode_bytes_max;
+        if !has_room || in_flight >= batches_in_flight_max {
+            return None;
+        }
+
+        let mut batch = Batch::new(false);
+        let mut parent = Parent::default();
+        while batch.len() < znodes
+            && let Some(pending) = self.next_read(expected)
+        {
+            if pending.what == ReadKind::Children {
+                self.lists.push(pending);
+            } else if let Err(pending) = self.add(&mut batch, (pending, 0), &mut parent) {
+                self.pending.push_front(pending);
+                break;
+            }
+        }
+        if !batch.is_empty() {
+            batch.is_one_request = batch.len() > SINGLE_READS_MAX;
+            batch.reply_bytes = batch.len() * znode_bytes_max;
+            return Some(batch);
+        }
+
+        while let Some(pending) = self.lists.pop() {
+            let bytes = pending.bytes.unwrap_or(znode_bytes_max);
+            if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
+                self.lists.push(pending);
+                break;
+            }
+        }
+        Some(batch)
+    }
+
     /// Returns a batch of stats and lists. A few last znodes are read at once instead, which saves a round trip.
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
         let (mut batch, mut parent) = (Batch::new(false), Parent::default());
@@ -214,7 +285,7 @@ impl TreeReader {
             && let Some(pending) = self.next_read(expected)
         {
             let bytes = match pending.what {
-                ReadKind::Children => pending.bytes.unwrap_or(UNKNOWN_BYTES),
+                ReadKind::Children => pending.bytes.unwrap_or(self.limits.znode_bytes_max),
                 ReadKind::Data { .. } | ReadKind::Guess(_) => ANSWER_BYTES,
             };
             if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
@@ -222,9 +293,11 @@ impl TreeReader {
                 break;
             }
         }
-        batch.wants_sizes = in_flight > 0 || batch.len() * UNKNOWN_BYTES > IN_FLIGHT_BYTES_MAX;
+        batch.wants_sizes = in_flight > 0
+            || self.window.has_oversized_znode
+            || batch.len() * self.limits.znode_bytes_max > IN_FLIGHT_BYTES_MAX;
         if !batch.wants_sizes {
-            batch.reply_bytes += batch.znodes() * UNKNOWN_BYTES;
+            batch.reply_bytes += batch.znodes() * self.limits.znode_bytes_max;
         }
         batch
     }
@@ -234,7 +307,7 @@ impl TreeReader {
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.sized.pop_front()
         {
-            let bytes = pending.bytes.unwrap_or(UNKNOWN_BYTES) + ANSWER_BYTES;
+            let bytes = pending.bytes.unwrap_or(self.limits.znode_bytes_max) + ANSWER_BYTES;
             if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
                 self.sized.push_front(pending);
                 break;
@@ -263,7 +336,12 @@ impl TreeReader {
     pub fn read_singly(&mut self, batch: Batch) {
         self.method = ReadMethod::Single;
         self.in_flight_bytes -= batch.reply_bytes;
-        self.sized.extend(batch.into_pending());
+        for pending in batch.into_pending() {
+            match pending.bytes {
+                Some(_) => self.sized.push_back(pending),
+                None => self.pending.push_back(pending),
+            }
+        }
     }
 
     /// Takes the answers to a batch, in its order. Data are accepted in place of a size.
@@ -286,6 +364,11 @@ impl TreeReader {
                 return Err(Fault::refused("reading", batch.path(place), cause.clone()));
             }
         }
+        self.window.adjust(found.iter().filter_map(|answer| match answer {
+            Answer::Found(Found::Data(data, _)) => Some(data.len()),
+            Answer::Found(Found::Absent | Found::Refused(_)) => Some(0),
+            _ => None,
+        }));
         batch.share_data(&mut found);
         for (pending, found) in batch.into_pending().into_iter().zip(found) {
             match found {

@@ -153,11 +153,16 @@ fn a_guessed_child_that_is_younger_than_its_parents_answer_proves_nothing() {
     insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/y, ls /a, get /a/b");
 }
 
-/// Reads 20 znodes of a megabyte behind 2,000 tiny ones; returns the most bytes in flight, and the multi-reads.
-fn read_large(expects: bool, loses_connection: bool) -> (usize, usize) {
+/// Reads 200 large znodes behind 2,000 tiny ones; returns the bytes in flight at each step, and the multi-reads.
+fn read_large(
+    expects: bool,
+    loses_connection: bool,
+    large: usize,
+    round_trip_ms: u64,
+) -> (Vec<usize>, usize) {
     let tiny = (0..2_000).map(|number| format!("/a/s{number}"));
     let paths: Vec<String> = tiny
-        .chain((0..20).map(|number| format!("/a/x{number}")))
+        .chain((0..200).map(|number| format!("/a/x{number}")))
         .collect();
     let paths: Vec<&str> = ["/a"]
         .into_iter()
@@ -165,7 +170,7 @@ fn read_large(expects: bool, loses_connection: bool) -> (usize, usize) {
         .collect();
     let (server, size) = (
         Server::of(&paths),
-        |path: &str| if path.contains('x') { 1_000_000 } else { 1 },
+        |path: &str| if path.contains('x') { large } else { 1 },
     );
     let expected = if expects {
         expected(&paths)
@@ -174,7 +179,7 @@ fn read_large(expects: bool, loses_connection: bool) -> (usize, usize) {
     };
     let (scope, tree) = (Scope::of_roots(["a"]), Tree::new(LiveNode::unread()));
     let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default());
-    let (mut in_flight, mut most, mut multi_reads) = (VecDeque::<Batch>::new(), 0, 0);
+    let (mut in_flight, mut bytes, mut multi_reads) = (VecDeque::<Batch>::new(), Vec::new(), 0);
     loop {
         while let Some(batch) = reader.next(in_flight.len(), &expected) {
             multi_reads += usize::from(batch.is_one_request);
@@ -184,7 +189,7 @@ fn read_large(expects: bool, loses_connection: bool) -> (usize, usize) {
             .iter()
             .filter(|it| !it.wants_sizes)
             .flat_map(Batch::reads);
-        most = most.max(reads.map(|(_, path)| size(path)).sum());
+        bytes.push(reads.map(|(_, path)| size(path)).sum());
         match in_flight.pop_front() {
             Some(batch) if batch.is_one_request && loses_connection => reader.read_singly(batch),
             Some(batch) => {
@@ -195,29 +200,40 @@ fn read_large(expects: bool, loses_connection: bool) -> (usize, usize) {
                     _ => Answer::Found(server.answer((what, path))),
                 };
                 let answers = batch.reads().map(answer).collect();
+                reader.measure(Duration::from_millis(round_trip_ms));
                 reader.take(batch, answers).unwrap();
             }
             None => break,
         }
     }
     assert_eq!(reader.finish().len(), paths.len());
-    (most, multi_reads)
+    (bytes, multi_reads)
 }
 
 #[test]
 fn the_replies_in_flight_are_bounded_whatever_the_files_expect() {
     for expects in [false, true] {
-        let (bytes, multi_reads) = read_large(expects, false);
-        assert!(
-            bytes <= IN_FLIGHT_BYTES_MAX && (20..30).contains(&multi_reads),
-            "{bytes} {multi_reads}"
-        );
+        let (bytes, _) = read_large(expects, false, 1_000_000, 0);
+        assert!(bytes.iter().all(|bytes| *bytes <= window::WORST_CASE_BYTES_MAX));
+        let wide = bytes.iter().filter(|bytes| **bytes > IN_FLIGHT_BYTES_MAX).count();
+        assert!((1..=3).contains(&wide), "the window narrows at once: {wide}");
     }
 }
 
 #[test]
+fn a_slow_link_or_an_oversized_znode_makes_the_reader_ask_for_sizes() {
+    for round_trip_ms in [5, 20] {
+        let (steps, _) = read_large(true, false, 1, round_trip_ms);
+        assert!(steps.len() < 30, "{}", steps.len());
+    }
+    let (bytes, _) = read_large(true, false, 3_500_000, 0);
+    assert!(bytes.iter().filter(|bytes| **bytes > IN_FLIGHT_BYTES_MAX).count() <= 3);
+}
+
+#[test]
 fn no_multi_read_follows_one_that_was_lost() {
-    let (bytes, multi_reads) = read_large(true, true);
+    let (bytes, multi_reads) = read_large(true, true, 1_000_000, 0);
+    let bytes = bytes.into_iter().max().unwrap();
     assert!(
         bytes <= IN_FLIGHT_BYTES_MAX && multi_reads <= 4,
         "{bytes} {multi_reads}"

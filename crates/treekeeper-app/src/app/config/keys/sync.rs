@@ -153,6 +153,9 @@ pub struct LimitKeys {
     /// The maximum length of a path.
     #[default(ParseLimits::default().path_bytes)]
     pub path_bytes: usize,
+    /// The servers' `jute.maxbuffer`, at most 60,000,000. Reads keep at most 32 MiB of znodes of this size in flight.
+    #[default(treekeeper_core::plan::JUTE_MAXBUFFER)]
+    pub jute_maxbuffer: usize,
     /// The maximum size of a znode's data; the default fits a server with the default jute.maxbuffer.
     #[default(ParseLimits::default().node_data_bytes)]
     pub node_data_bytes: usize,

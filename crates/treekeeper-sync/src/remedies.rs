@@ -121,6 +121,7 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
         }
         (LiftBlocker::Configset(path), _) => configset_in_use(path.name(), command),
         (LiftBlocker::Reindex(path), _) => reindex(path.name(), typed),
+        (LiftBlocker::UncheckedIndex(path), _) => format!("try again once Solr answers; or {}", reindex(path.name(), typed)),
         (LiftBlocker::FirstSync(roots), _) => first_sync(roots, command),
         (LiftBlocker::DeleteBudget(planned), _) => delete_budget(*planned, command),
     }
@@ -198,7 +199,7 @@ fn configset_in_use(name: &str, command: Command) -> String {
 fn reindex(name: &str, typed: &str) -> String {
     format!(
         "commit the schema as a new configset, index into a new collection, and switch an alias to it; \
-         or run `{typed} --allow-reindex {}`, and then rebuild the index",
+         or run `{typed} --allow-reindex {}`, and then delete all documents, reload the collection, and index again",
         shell_word(&printable(name))
     )
 }

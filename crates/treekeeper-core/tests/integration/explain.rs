@@ -300,6 +300,7 @@ fn every_refusal_is_explained_in_its_own_words() {
             change: String::new(),
             collections: Vec::new(),
             blocks: true,
+            is_unconfirmed: false,
             message: "price: pint -> plong. products holds this field, so Solr would refuse new documents \
                       and fail queries on it."
                 .to_owned(),

@@ -76,6 +76,8 @@ pub enum LiftBlocker {
     Configset(ZnodePath),
     /// A configset whose new schema would break an index.
     Reindex(ZnodePath),
+    /// The same, while Solr cannot say what its indexes hold.
+    UncheckedIndex(ZnodePath),
     /// A command of `[[before_sync]]`.
     Veto,
     /// The commit has failed in this cluster.

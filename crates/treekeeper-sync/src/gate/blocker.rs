@@ -279,6 +279,9 @@ impl Blocker {
             | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::BreaksIndex(finding) if finding.is_unconfirmed => {
+                LiftBlocker::UncheckedIndex(ZnodePath::spelled(&finding.configset))
+            }
             Blocker::BreaksIndex(finding) => LiftBlocker::Reindex(ZnodePath::spelled(&finding.configset)),
             Blocker::NoFiles { .. } => LiftBlocker::NoFiles,
             Blocker::OtherCluster(nested) => LiftBlocker::OtherCluster(nested.root.clone()),

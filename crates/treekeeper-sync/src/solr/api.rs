@@ -135,6 +135,7 @@ pub(super) async fn reload_all<'a, N: Nodes>(
             revived: BTreeSet::new(),
             broken_handlers: BTreeMap::new(),
             notes: Vec::new(),
+            warnings: Vec::new(),
         };
         if collection.has_per_replica_state
             && evidence.reloaded.is_ok()

@@ -24,6 +24,7 @@ pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: 
     let mut result = CatchUp::default();
     let reloads = skipped.configsets.keys().map(|configset| Reload {
         handlers: BTreeMap::new(),
+        untried_handlers: BTreeMap::new(),
         configset: configset.clone(),
         failed_before: BTreeSet::new(),
         was_down: false,

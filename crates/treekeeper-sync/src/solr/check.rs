@@ -181,6 +181,7 @@ impl ChangedConfigsets {
                 }
                 effect.owed.push(Reload {
                     handlers,
+                    untried_handlers: BTreeMap::new(),
                     configset: path,
                     failed_before: BTreeSet::new(),
                     was_down,
@@ -248,6 +249,14 @@ impl PlanEffect {
                 .iter()
                 .filter(|core| names.iter().any(|name| core.starts_with(*name)));
             owed.failed_before = own.cloned().collect();
+            for probe in baseline
+                .untried
+                .iter()
+                .filter(|probe| names.contains(&&probe.collection))
+            {
+                owed.untried_handlers
+                    .insert(probe.handler.clone(), probe.collection.clone());
+            }
             for probe in baseline
                 .answered
                 .iter()

@@ -194,7 +194,8 @@ impl<'a> SolrConfig<'a> {
         found
     }
 
-    fn enabled(&self, name: &'static str) -> impl Iterator<Item = &Element> {
+    /// Returns the elements with this name that are not disabled.
+    pub fn enabled(&self, name: &'static str) -> impl Iterator<Item = &Element> {
         self.xml
             .elements()
             .filter(move |element| element.name == name && element.attribute("enable") != Some("false"))

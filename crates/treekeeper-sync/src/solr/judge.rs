@@ -47,6 +47,8 @@ pub struct Evidence<'a> {
     pub broken_handlers: BTreeMap<String, String>,
     /// Why search handlers were not checked; safe to print.
     pub notes: Vec<String>,
+    /// The handlers that fail, and may have failed before; safe to print.
+    pub warnings: Vec<String>,
 }
 
 /// The result of the reload of a collection.

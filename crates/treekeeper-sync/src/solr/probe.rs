@@ -12,6 +12,7 @@ use super::api::{Nodes, failed_before};
 use super::config::DICTIONARY_PARAMETERS;
 use super::judge::Evidence;
 use super::response::Response;
+use crate::model::follow_up::{Reload, StepResult};
 
 /// The error of a query that the login may not send.
 pub const QUERY_DENIED: &str = "the login lacks the permission `read`";
@@ -35,6 +36,8 @@ pub struct Probe {
 pub struct Baseline {
     pub failed_cores: BTreeSet<String>,
     pub answered: Vec<Probe>,
+    /// The handlers of which it is unknown whether they work.
+    pub untried: Vec<Probe>,
     /// Why other handlers will not be checked; safe to print.
     pub notes: BTreeSet<String>,
 }
@@ -67,31 +70,43 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
             Ok(response) if response.status() == 200 => baseline.answered.push(probe),
             // The handler needs more parameters, or is broken already.
             Ok(_) => {}
-            Err(why) => drop(baseline.notes.insert(probe.skipped(&why))),
+            Err(why) => {
+                baseline.notes.insert(probe.skipped(&why));
+                if why != QUERY_DENIED {
+                    baseline.untried.push(probe);
+                }
+            }
         }
     }
     baseline
 }
 
-/// Tries a handler of a reloaded collection, and adds the result to the evidence.
-pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], handler: &str, evidence: &mut Evidence<'_>) {
-    let probe = Probe {
-        collection: evidence.collection.name.clone(),
-        handler: handler.to_owned(),
-    };
-    if !solr.checks_handlers() || !probe.is_plain() {
-        return;
-    }
-    for (tries, node) in (1..=TRIES).zip(nodes.iter().cycle()) {
-        match probe.send(solr, node).await {
-            Ok(response) if response.status() == 200 => return,
-            Ok(_) if tries < TRIES => solr.sleep(RETRY_PAUSE).await,
-            Ok(response) => drop(evidence.broken_handlers.insert(
-                format!("{handler} now responds with {}", response.status()),
-                response.error_message(),
-            )),
-            Err(why) => return evidence.notes.push(probe.skipped(&why)),
+/// Tries the handlers of a collection that has loaded its files, and adds the results to the evidence.
+pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, evidence: &mut Evidence<'_>) {
+    let answered = owed
+        .handlers
+        .iter()
+        .filter_map(|(handler, collection)| Some((handler, collection.as_ref()?, true)));
+    let untried = owed
+        .untried_handlers
+        .iter()
+        .map(|(handler, collection)| (handler, collection, false));
+    for (handler, collection, has_answered) in answered.chain(untried) {
+        let probe = Probe {
+            collection: collection.clone(),
+            handler: handler.clone(),
+        };
+        let is_due =
+            *collection == evidence.collection.name && evidence.judge().result == Some(StepResult::Done);
+        if !is_due || !solr.checks_handlers() || !probe.is_plain() {
+            continue;
         }
+        match probe.repeat(solr, nodes).await {
+Ok(response) if response.status() == 200 => {}
+Ok(response) if has_answered => drop(evidence.broken_handlers.insert(format!("{handler} now responds with {}", response.status()), response.error_message())),
+Ok(response) => evidence.warnings.push(format!("{handler} of {collection} responds with {}, and could not be tried before the write: check it", response.status())),
+Err(why) => evidence.notes.push(probe.skipped(&why)),
+}
     }
 }
 
@@ -128,6 +143,19 @@ impl Probe {
             401 | 403 => Err(QUERY_DENIED.to_owned()),
             status => Err(format!("{node} responded with {status}")),
         }
+    }
+
+    /// Sends the query until the handler answers, or has failed often enough.
+    async fn repeat<N: Nodes>(&self, solr: &N, nodes: &[&N::Url]) -> Result<Response, String> {
+        let mut response = self.send(solr, nodes[0]).await?;
+        for tries in 1..TRIES {
+            if response.status() == 200 {
+                break;
+            }
+            solr.sleep(RETRY_PAUSE).await;
+            response = self.send(solr, nodes[tries % nodes.len()]).await?;
+        }
+        Ok(response)
     }
 
     fn skipped(&self, why: &str) -> String {

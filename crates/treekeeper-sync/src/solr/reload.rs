@@ -87,14 +87,8 @@ async fn attempt(
         configsets.begin_progress(collections.len());
         let (nodes, silent) = api::responding(solr).await?;
         let mut all = api::reload_all(solr, &nodes, &collections, || configsets.advance_progress()).await?;
-        for (evidence, (collection, owed)) in all.iter_mut().zip(&collections) {
-            for (handler, answered_in) in &owed.handlers {
-                if answered_in.as_ref() == Some(&collection.name)
-                    && evidence.judge().result == Some(StepResult::Done)
-                {
-                    probe::check(solr, &nodes, handler, evidence).await;
-                }
-            }
+        for (evidence, (_, owed)) in all.iter_mut().zip(&collections) {
+            probe::check(solr, &nodes, owed, evidence).await;
         }
         (all, silent)
     };
@@ -146,6 +140,7 @@ fn judge(
     for evidence in all {
         let (judgement, name) = (evidence.judge(), &evidence.collection.name);
         round.warnings.extend(judgement.warnings);
+        round.warnings.extend(evidence.warnings.iter().cloned());
         round.notes.extend(evidence.notes.first().cloned());
         // After any other result, the reload of the whole collection stays owed, or the status has its failure.
         let is_finished = matches!(judgement.result, None | Some(StepResult::Done));

@@ -39,6 +39,7 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
     let evidence = Evidence {
         broken_handlers: Default::default(),
         notes: Vec::new(),
+        warnings: Vec::new(),
         collection: &collection,
         failed_before: &BTreeSet::from_iter(was_broken.then(|| CORE.to_owned())),
         was_down: false,

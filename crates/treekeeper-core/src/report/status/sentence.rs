@@ -40,7 +40,9 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
             format!("{own} Newer commits may be missing: {reason}.")
         }
         (Condition::Pending, _) if cluster.commit.is_none() && known.newest.is_none() => own.clone(),
-        (Condition::Blocked | Condition::Stalled | Condition::Pending, _) => capitalized(message) + ".",
+        (Condition::Blocked | Condition::Stalled | Condition::Pending, _) => {
+            capitalized(message.trim_end_matches('.')) + "."
+        }
         (Condition::Drifted, _) => drifted(known, cluster),
         (Condition::Unknown, _) if cluster.is_broken() => own.clone(),
         (Condition::Unknown, _)

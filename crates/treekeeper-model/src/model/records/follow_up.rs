@@ -79,6 +79,9 @@ pub struct Reload {
     /// `None` cancels the check of an older record.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub handlers: BTreeMap<String, Option<String>>,
+    /// The handlers that could not be tried before the write, each with its collection. Their failure is only reported.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub untried_handlers: BTreeMap<String, String>,
 }
 
 /// An attempt that left steps pending.
@@ -157,6 +160,10 @@ impl Owed {
             match (same, step) {
                 (Some(Step::Reload(older)), Step::Reload(newer)) => {
                     older.done = newer.done;
+                    older
+                        .untried_handlers
+                        .retain(|name, _| !newer.handlers.contains_key(name));
+                    older.untried_handlers.extend(newer.untried_handlers);
                     older.handlers.extend(newer.handlers);
                 }
                 (Some(Step::Hook { paths, .. }), Step::Hook { paths: newer, .. }) => {
@@ -353,6 +360,7 @@ mod tests {
     fn record(id: &str, kind: Kind, failed_before: &[&str]) -> Vec<u8> {
         let reload = Reload {
             handlers: BTreeMap::new(),
+            untried_handlers: BTreeMap::new(),
             configset: ZnodePath::fixed("/configs/shop"),
             failed_before: failed_before.iter().map(|core| (*core).to_owned()).collect(),
             was_down: false,

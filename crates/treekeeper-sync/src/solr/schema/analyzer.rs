@@ -18,7 +18,7 @@ const DEFAULTS: [(&str, &str); 6] = [
 ];
 
 /// The steps that turn a value into terms.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct Analyzer {
     /// The components and their attributes, with each file replaced by its digest.
     steps: Vec<String>,

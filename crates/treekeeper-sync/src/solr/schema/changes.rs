@@ -11,7 +11,7 @@ use crate::solr::xml::Gaps;
 /// The field by which Solr updates and deletes documents, if the schema has it.
 const ROOT_FIELD: &str = "_root_";
 /// The properties that change the indexed values of a field, but not its form.
-const VALUE_PROPERTIES: [&str; 20] = [
+const VALUE_PROPERTIES: [&str; 21] = [
     "termPositions",
     "termOffsets",
     "termPayloads",
@@ -26,7 +26,8 @@ const VALUE_PROPERTIES: [&str; 20] = [
     "dimension",
     "subFieldSuffix",
     "subFieldType",
-    "numberType",
+    "amountLongSuffix",
+    "codeStrSuffix",
     "language",
     "country",
     "locale",
@@ -43,6 +44,9 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
     for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
         let before = old.written(name);
         let after = new.written(name);
+        if before == after {
+            continue;
+        }
         if let (Some(before), Some(after)) = (before, after) {
             changes.extend(of_stored_values(before, after));
             changes.extend(of_requests(before, after));
@@ -51,7 +55,16 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
             continue;
         }
         if before.is_some() && after.is_none() && name != ROOT_FIELD {
-            changes.insert(SchemaChange::new(Effect::BreaksRequests, name, "removed"));
+            let is_declared = new.lookup(name).is_some_and(|field| field.name == name);
+            changes.insert(SchemaChange::new(
+                Effect::BreaksRequests,
+                name,
+                if is_declared {
+                    "neither indexed nor stored, and without docValues"
+                } else {
+                    "removed"
+                },
+            ));
         }
         if after.is_some_and(Field::is_required)
             && !before.is_some_and(Field::is_required)

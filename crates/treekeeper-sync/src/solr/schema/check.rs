@@ -112,14 +112,7 @@ impl SchemaCheck {
                 );
             }
 
-            changes.extend(changes::of_gaps(
-                "the handlers",
-                &old_config.xml.gaps,
-                &new_config.xml.gaps,
-            ));
-            for name in old_config.removed_handlers(&new_config) {
-                changes.insert(SchemaChange::new(Effect::BreaksRequests, name, "handler removed"));
-            }
+            changes.extend(config_changes(&old_config, &new_config));
             changes.extend(&contradicted(&new_config, &new) - &contradicted(&old_config, &old));
         }
 
@@ -209,6 +202,7 @@ impl SchemaCheck {
             findings.push(SchemaFinding {
                 configset: self.configset.as_str().to_owned(),
                 kind: effect.kind(),
+                is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
                 blocks: self.may_block
                     && effect.kind() == FindingKind::Index
                     && holders != Holders::default(),
@@ -323,6 +317,35 @@ impl SchemaCheck {
         }
         changes::of_stored_values(old, new)
     }
+}
+
+fn config_changes(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> Vec<SchemaChange> {
+    let mut changes = changes::of_gaps("the handlers", &old.xml.gaps, &new.xml.gaps);
+    for name in old.removed_handlers(new) {
+        changes.push(SchemaChange::new(Effect::BreaksRequests, name, "handler removed"));
+    }
+    if old.xml.gaps != new.xml.gaps {
+        return changes;
+    }
+
+    // A reload ignores these two, so their effect shows only at the next restart.
+    let [before, after] = [old, new].map(|config| {
+        config
+            .enabled("dataDir")
+            .next()
+            .map_or("${solr.data.dir:}", |element| &element.text)
+    });
+    if before != after {
+        changes.push(SchemaChange::new(
+            Effect::Unknown,
+            "dataDir",
+            "changed, so a restart may open another index",
+        ));
+    }
+    if old.enabled("updateLog").count() > new.enabled("updateLog").count() {
+        changes.push(SchemaChange::new(Effect::BreaksRequests, "updateLog", "removed"));
+    }
+    changes
 }
 
 fn contradicted(config: &SolrConfig<'_>, schema: &Schema) -> BTreeSet<SchemaChange> {

@@ -70,6 +70,28 @@ impl Schema {
                 _ => {}
             }
         }
+
+        let subfields: Vec<_> = schema
+            .fields
+            .values()
+            .chain(&schema.dynamic_fields)
+            .flat_map(subfields)
+            .collect();
+        for (name, type_name) in subfields {
+            let Some(field_type) = types.get(&type_name).cloned() else {
+                continue;
+            };
+            let field = Field {
+                name: name.clone(),
+                attributes: BTreeMap::new(),
+                field_type,
+            };
+            if name.contains('*') {
+                schema.dynamic_fields.push(field);
+            } else {
+                schema.fields.insert(name, field);
+            }
+        }
         schema
             .dynamic_fields
             .sort_by_key(|field| Reverse(field.name.len()));
@@ -114,6 +136,17 @@ pub(super) fn is_match(pattern: &str, name: &str) -> bool {
         (Some(suffix), _) => name.ends_with(suffix),
         (None, Some(prefix)) => name.starts_with(prefix),
         (None, None) => pattern == name,
+    }
+}
+
+/// Returns the name and the type of each field that Solr itself defines for the parts of a field's values.
+fn subfields(field: &Field) -> Vec<(String, String)> {
+    match (field.property("numberType"), field.property("subFieldType")) {
+        ("", "") => Vec::new(),
+        ("", name) => vec![(format!("*___{name}"), name.to_owned())],
+        (name, _) => ["minX", "maxX", "minY", "maxY"]
+            .map(|edge| (format!("{}__{edge}", field.name), name.to_owned()))
+            .into(),
     }
 }
 

@@ -22,7 +22,7 @@ pub(super) const FORM_PROPERTIES: [&str; 8] = [
 pub(super) const VECTOR_PROPERTIES: [&str; 3] = ["vectorDimension", "similarityFunction", "vectorEncoding"];
 
 /// A `field` or a `dynamicField`.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub(super) struct Field {
     /// The name, or the pattern.
     pub name: String,
@@ -31,7 +31,7 @@ pub(super) struct Field {
 }
 
 /// A `fieldType`.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct FieldType {
     pub name: String,
     /// The class; that of a type of Solr is without its package.

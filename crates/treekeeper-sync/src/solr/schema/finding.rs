@@ -23,6 +23,8 @@ pub struct SchemaFinding {
     pub collections: Vec<String>,
     /// Whether a sync is refused.
     pub blocks: bool,
+    /// Whether the collections are only listed because their indexes cannot be checked.
+    pub is_unconfirmed: bool,
     /// The whole finding in words.
     pub message: String,
 }
@@ -120,7 +122,7 @@ impl Effect {
         let names = listed(collections.as_deref().unwrap_or(users), NAMED_MAX);
         let harm = match self {
             Effect::Duplicates => {
-                "Solr would duplicate old documents instead of updating them, and fail to delete them"
+                "Solr could duplicate old documents instead of updating them, and fail to delete them"
                     .to_owned()
             }
             Effect::RefusesAndFails => format!("Solr would refuse new documents and fail queries on {them}"),

@@ -18,6 +18,7 @@ const SCHEMA: &str = "<schema name='s' version='1.6'><uniqueKey>id</uniqueKey>
 <fieldType name='pdate' class='solr.DatePointField' docValues='true'/>
 <fieldType name='tint' class='solr.TrieIntField' docValues='true'/>
 <fieldType name='knn' class='solr.DenseVectorField' vectorDimension='3' similarityFunction='cosine'/>
+<fieldType name='boolean' class='solr.BoolField'/><fieldType name='box' class='solr.BBoxField' numberType='pdouble'/>
 <fieldType name='whole' class='solr.TextField'><analyzer><tokenizer name='keyword'/></analyzer></fieldType>
 <fieldType name='text' class='solr.TextField'>
   <analyzer type='index'><tokenizer name='standard'/><filter name='stop' words='stopwords.txt'/><!--A--></analyzer>
@@ -70,6 +71,7 @@ refuses  | string | '1.6' => '1.7'
 refuses  | * | <!--S--> => <dynamicField name='*_num_s' type='pint'/>
 refuses  | * | <!--S--> => <dynamicField name='a_n*' type='pint'/>
 refuses  | * | <!--S--> => <field name='a_num_s' type='text'/>
+refuses  | box | DoublePointField' docValues='true' => DoublePointField'
 misreads | pint | pfloat
 misreads | plong | pdouble
 misreads | plong | pdate
@@ -159,6 +161,7 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
     solr.ask("admin/collections?action=RELOAD&name=products", "");
     let value = match before {
         "knn" => json!([1, 2, 3]),
+        "box" => json!("ENVELOPE(1,2,4,3)"),
         "text" => json!("running with dogs"),
         _ => json!("30"),
     };

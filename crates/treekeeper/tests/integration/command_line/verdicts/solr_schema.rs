@@ -174,6 +174,7 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
         (200, 400, "", 9, "/select now responds with 400"),
         (200, 500, "", 9, "Rolled back"),
         (200, 503, "", 0, "was checked: URL responded with 503"),
+        (503, 400, "", 0, "warning: /select of shop responds with 400"),
         (400, 500, "", 0, "Reloaded"),
         (403, 400, "", 0, "permission `read`"),
         (200, 404, "check_handlers = false", 0, "Reloaded"),

@@ -3,7 +3,7 @@
 //! The promoter has no rules and no storage of its own: `core::promotion` decides, based on the clusters' ledgers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::connection::ClusterClient;
@@ -28,14 +28,18 @@ const FIRST_READING_MAX: Duration = Duration::from_secs(3);
 /// The most tree digests cached for one cluster. Beyond that, the cache is cleared and refilled on demand.
 const TREES_MAX: usize = 500;
 
+/// The pause between two decisions, in a fleet of more clusters than this.
+const PAUSE_PER_CLUSTER: Duration = Duration::from_micros(500);
+const UNPACED_MAX: usize = 20;
 /// The longest sleep, in case the wall clock jumps.
 const SLEEP_MAX: Duration = Duration::from_secs(30);
 
 /// The facts of a fleet, shared by its clusters.
 pub struct Promoter {
     state: Signal<State>,
-    /// The decision for each cluster; `None` while a new cluster is being read.
-    aims: Signal<Option<BTreeMap<String, ClusterDecision>>>,
+    /// The decision for each cluster; `None` while a new cluster is being read. Each has its own signal, so that a
+    /// change wakes only the clusters that it concerns.
+    decisions: Mutex<BTreeMap<String, Signal<Option<ClusterDecision>>>>,
     /// The backlogs, by stage name.
     backlogs: Signal<BTreeMap<String, Backlog>>,
     changes: Signal<Changes>,
@@ -44,6 +48,8 @@ pub struct Promoter {
 #[derive(Default)]
 struct State {
     facts: Facts,
+    /// How often the fleet was configured.
+    configurations: u64,
     /// The new clusters whose first reading the stages wait for.
     unread: BTreeSet<String>,
     /// When the newest read of each cluster's stops began.
@@ -55,7 +61,7 @@ impl Promoter {
     pub fn new(now: Timestamp) -> Promoter {
         Promoter {
             state: Signal::default(),
-            aims: Signal::default(),
+            decisions: Mutex::default(),
             backlogs: Signal::default(),
             changes: Signal::new(Changes::new(now)),
         }
@@ -64,6 +70,7 @@ impl Promoter {
     /// Replaces the stages and clusters, keeping the state of the clusters that remain.
     pub fn configure(&self, stages: Arc<[Stage]>, mut members: Vec<Member>) {
         self.state.modify(|state| {
+            state.configurations += 1;
             state.unread.clear();
             for member in &mut members {
                 match state.facts.member(&member.name) {
@@ -183,8 +190,14 @@ impl Promoter {
         });
     }
 
-    pub(super) fn aims(&self) -> Receiver<Option<BTreeMap<String, ClusterDecision>>> {
-        self.aims.subscribe()
+    /// Returns a receiver of the decisions for one cluster.
+    pub(super) fn decision(&self, name: &str) -> Receiver<Option<ClusterDecision>> {
+        self.signal_of(name).subscribe()
+    }
+
+    fn signal_of(&self, name: &str) -> Signal<Option<ClusterDecision>> {
+        let mut decisions = self.decisions.lock().unwrap_or_else(PoisonError::into_inner);
+        decisions.entry(name.to_owned()).or_default().clone()
     }
 
     /// Returns a receiver of changes to the fleet view.
@@ -216,10 +229,21 @@ impl Promoter {
             )
         };
         let backlogs: BTreeMap<String, Backlog> = views.iter().map(after).collect();
+        let rejections: Vec<_> = (0..facts.stages.len())
+            .map(|stage| facts.current_rejections(stage))
+            .collect();
+        let has_stops = facts
+            .members
+            .iter()
+            .any(|member| !member.known_stops().is_empty());
         let outlook = |member: &Member| {
             let view = member.stage.and_then(|stage| views.get(stage));
             let outlook = ClusterDecision {
-                is_stop_due: facts.stop_due(member).is_some(),
+                has_stage_work: view.is_some_and(|view| {
+                    facts.has_unstored(member, &rejections[view.index])
+                        || !facts.missing_trees(member).is_empty()
+                }),
+                is_stop_due: has_stops && facts.stop_due(member).is_some(),
                 news: view.map(|view| StageEvents {
                     stage: name(view),
                     is_sender: facts.is_sender(member),
@@ -245,10 +269,15 @@ impl Promoter {
     /// Decides again whenever the facts change or a decision expires. Never returns.
     pub async fn run(&self, runtime: &impl Runtime) {
         let (mut state, mut starting_since) = (self.state.subscribe(), None);
+        let mut last_outline = None;
         loop {
-            let (facts, is_starting) = {
+            let (facts, is_starting, configurations) = {
                 let state = state.take();
-                (state.facts.clone(), !state.unread.is_empty())
+                (
+                    state.facts.clone(),
+                    !state.unread.is_empty(),
+                    state.configurations,
+                )
             };
             starting_since = is_starting.then(|| starting_since.unwrap_or(runtime.now()));
             let starting_for =
@@ -264,10 +293,23 @@ impl Promoter {
                 .into_iter()
                 .chain(starting_for)
                 .fold(SLEEP_MAX, Duration::min);
-            let aims = starting_for.is_none().then_some(aims);
-            self.aims
-                .modify_if(|known| std::mem::replace(known, aims) != *known);
+
+            // A poll that was deferred waits for the branch, or for the first reading of a new cluster.
+            let outline = Some((facts.branch.tip().cloned(), configurations));
+            let concerns_all = std::mem::replace(&mut last_outline, outline) != last_outline;
+            for (name, decision) in aims {
+                let decision = starting_for.is_none().then_some(decision);
+                self.signal_of(&name)
+                    .modify_if(|known| std::mem::replace(known, decision) != *known || concerns_all);
+            }
             self.touch();
+
+            // Every cluster reports several times for each commit, so a large fleet is decided in fewer rounds.
+            if facts.members.len() > UNPACED_MAX {
+                runtime
+                    .sleep(PAUSE_PER_CLUSTER * facts.members.len() as u32)
+                    .await;
+            }
             runtime.within(sleep, state.changed()).await;
         }
     }

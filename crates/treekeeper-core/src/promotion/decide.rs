@@ -45,6 +45,8 @@ pub(super) struct StageEvaluator<'a> {
     now: Timestamp,
     /// The newest commit that the stage has rejected.
     floor: Option<&'a Revision>,
+    /// Whether any cluster has unreadable pauses, so that each need not search the fleet for one.
+    has_unread_stops: bool,
     /// A cache, by commit and approval: each entry takes a pass over the fleet, and every cluster of the stage needs
     /// it.
     gates: RefCell<BTreeMap<(Revision, bool), StageGates>>,
@@ -67,6 +69,8 @@ pub struct ClusterDecision {
     pub held_back: Vec<SyncTarget>,
     /// Whether other clusters store a stop for this cluster.
     pub is_stop_due: bool,
+    /// Whether the cluster must read trees or store rejections for its stage.
+    pub has_stage_work: bool,
     /// The stage's events; `None` outside of a daemon, and until the daemon has read all clusters.
     pub news: Option<StageEvents>,
 }
@@ -132,6 +136,19 @@ impl<'a> StageEvaluator<'a> {
             now,
             floor,
             gates: RefCell::default(),
+            has_unread_stops: facts
+                .members
+                .iter()
+                .flat_map(|member| &member.stops)
+                .any(|stops| stops.fault().is_some()),
+        }
+    }
+
+    fn unread_stops(&self, member: &Member) -> Option<Wait> {
+        if self.has_unread_stops {
+            self.facts.unread_stops(member)
+        } else {
+            None
         }
     }
 
@@ -283,7 +300,7 @@ impl<'a> StageEvaluator<'a> {
             // The other gates were checked before this sync started.
             return Some(SyncTarget {
                 commit: applying.clone(),
-                wait: self.facts.unread_stops(member),
+                wait: self.unread_stops(member),
             });
         }
         // A cluster keeps polling a commit with invalid files, to show the errors and to notice if its configuration
@@ -305,7 +322,7 @@ impl<'a> StageEvaluator<'a> {
         let wait = self.gate(member, commit).or(approval);
         Some(SyncTarget {
             commit: commit.clone(),
-            wait: wait.or_else(|| self.facts.unread_stops(member)).or_else(closed),
+            wait: wait.or_else(|| self.unread_stops(member)).or_else(closed),
         })
     }
 

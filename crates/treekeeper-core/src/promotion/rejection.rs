@@ -144,18 +144,45 @@ impl Facts {
     /// Returns the rejections that a cluster should store: the rejections in the rest of its stage, and a revert of its
     /// commit.
     pub fn to_share(&self, member: &Member) -> Vec<Rejection> {
-        let Some(stage) = member.stage else {
-            return Vec::new();
-        };
-        let others = self
+        match member.stage {
+            Some(stage) => self.shared_among(member, &self.current_rejections(stage)),
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns the rejections of the reachable clusters of a stage.
+    pub fn current_rejections(&self, stage: usize) -> Vec<Rejection> {
+        let reachable = self
             .members_of(stage)
-            .filter(|it| it.name != member.name && it.unavailable.is_none());
-        let current = others.flat_map(|other| {
-            let verdicts = other.standing.ledger.verdicts.iter();
-            verdicts
-                .filter_map(|it| Rejection::of(other, it))
-                .chain(other.own_rejections().cloned())
-        });
+            .filter(|member| member.unavailable.is_none());
+        reachable
+            .flat_map(|member| {
+                let verdicts = member.standing.ledger.verdicts.iter();
+                verdicts
+                    .filter_map(|it| Rejection::of(member, it))
+                    .chain(member.own_rejections().cloned())
+            })
+            .collect()
+    }
+
+    /// Returns whether a cluster's ledger lacks its stage, one of the `current` rejections of the stage, or a failure
+    /// that it must follow.
+    pub fn has_unstored(&self, member: &Member, current: &[Rejection]) -> bool {
+        let ledger = &member.standing.ledger;
+        let has_stage = ledger
+            .stage
+            .as_ref()
+            .is_some_and(|record| record.cluster == member.name && self.stage(&record.name) == member.stage);
+        let is_stored = has_stage
+            && ledger.with_shared(&member.name, &self.shared_among(member, current)) == ledger.rejections;
+        member.unavailable.is_none() && (!is_stored || self.failure_to_follow(member).is_some())
+    }
+
+    fn shared_among(&self, member: &Member, current: &[Rejection]) -> Vec<Rejection> {
+        let current = current
+            .iter()
+            .filter(|rejection| rejection.cluster != member.name)
+            .cloned();
         let kept = member.standing.ledger.rejections.iter();
         let kept = kept.filter(|it| it.cluster != member.name && self.is_away(&it.cluster));
         let mut all: Vec<Rejection> = kept.cloned().chain(current).collect();

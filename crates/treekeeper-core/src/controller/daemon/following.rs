@@ -1,6 +1,5 @@
 //! The daemon's part in a fleet: choosing the commit to poll, and applying the stops that the other clusters store.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process};
@@ -24,7 +23,7 @@ pub(super) struct FleetSubscription {
     membership: Membership,
     source: Arc<Source>,
     fetched: Receiver<Fetched>,
-    aims: Receiver<Option<BTreeMap<String, ClusterDecision>>>,
+    decision: Receiver<Option<ClusterDecision>>,
     /// The target that triggered the last poll.
     aim: Option<SyncTarget>,
     /// Whether a poll was skipped, and is due after the next fetch or decision.
@@ -41,7 +40,7 @@ impl FleetSubscription {
         fetched.mark_changed();
         Some(FleetSubscription {
             fetched,
-            aims: membership.promoter.aims(),
+            decision: membership.promoter.decision(&membership.name),
             membership,
             source,
             aim: None,
@@ -52,10 +51,13 @@ impl FleetSubscription {
 
     /// Waits for a fetch or a decision.
     pub(super) async fn changed(following: Option<&FleetSubscription>) {
-        let Some(FleetSubscription { fetched, aims, .. }) = following else {
+        let Some(FleetSubscription {
+            fetched, decision, ..
+        }) = following
+        else {
             return std::future::pending().await;
         };
-        first(fetched.changed(), aims.changed()).await;
+        first(fetched.changed(), decision.changed()).await;
     }
 
     /// Returns whether the fetched branch is recent enough to contain the cluster's commit, which another process may
@@ -95,10 +97,10 @@ impl FleetSubscription {
                 .cloned()
                 .map(|commit| SyncTarget { commit, wait: None });
         }
-        let facts = promoter.facts();
-        let member = facts.member(name)?;
-        let aim = facts.decide(member.stage?, now).aims.remove(name);
-        aim.or_else(|| facts.sync_target(member, member.current(), now))
+        promoter.about(name, |facts, member| {
+            let aim = facts.decide(member.stage?, now).aims.remove(name);
+            aim.or_else(|| facts.sync_target(member, member.current(), now))
+        })?
     }
 }
 
@@ -111,16 +113,11 @@ impl<P: Process> Daemon<P> {
             return;
         };
         let is_fetched = following.fetched.has_changed();
-        if !is_fetched && !following.aims.has_changed() {
+        if !is_fetched && !following.decision.has_changed() {
             return;
         }
         let fetched = following.fetched.take().clone();
-        let in_stage = following
-            .aims
-            .take()
-            .as_ref()
-            .and_then(|aims| aims.get(&following.membership.name).cloned())
-            .unwrap_or_default();
+        let in_stage = following.decision.take().clone().unwrap_or_default();
         let before = (self.known.held_back.clone(), self.known.stage_news.clone());
         self.known.note_outlook(&in_stage);
         let aim = if following.membership.stage.is_some() {

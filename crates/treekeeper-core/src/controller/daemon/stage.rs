@@ -15,7 +15,7 @@ use crate::report::problem::Problem;
 
 use super::publisher::StatusPublisher;
 
-/// The shortest time between two steps, since every cluster of a fleet takes a step after each change.
+/// The shortest time between two steps.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The delay before a failed step is retried, or before a step runs without any change.
@@ -31,7 +31,7 @@ pub(super) struct StageTask<P: Process> {
 }
 
 impl<P: Process> StageTask<P> {
-    /// Takes a step after every change of the fleet. Never returns.
+    /// Takes a step after every change of the fleet for as long as the cluster has work. Never returns.
     pub(super) async fn run(self) {
         let mut last_failure = None;
         loop {
@@ -44,12 +44,22 @@ impl<P: Process> StageTask<P> {
                 continue;
             };
             let promoter = &membership.promoter;
+            let decision = promoter.decision(&stage.cluster);
+            let is_idle = decision
+                .get()
+                .as_ref()
+                .is_some_and(|decision| !decision.has_stage_work);
+            if is_idle {
+                runtime.within(RETRY_PAUSE, decision.changed()).await;
+                continue;
+            }
+
             let changes = promoter.changes();
             let is_leader = self.board.is_leader();
             let work = promoter.about(&stage.cluster, |facts, member| {
                 (
                     facts.missing_trees(member),
-                    unstored(facts, member, &stage).filter(|_| is_leader),
+                    unstored(facts, member).filter(|_| is_leader),
                 )
             });
             let (missing, shared) = work.unwrap_or_default();
@@ -92,10 +102,7 @@ async fn store(
 }
 
 /// Returns the rejections to share with a cluster, if its ledger lacks them or its stage.
-fn unstored(facts: &Facts, member: &Member, stage: &StageRecord) -> Option<Shared> {
-    let (ledger, shared) = (&member.standing.ledger, facts.to_share(member));
-    let is_stored = ledger.stage.as_ref() == Some(stage)
-        && ledger.with_shared(&member.name, &shared) == ledger.rejections;
-    let followed = facts.failure_to_follow(member);
-    (member.unavailable.is_none() && (!is_stored || followed.is_some())).then_some((shared, followed))
+fn unstored(facts: &Facts, member: &Member) -> Option<Shared> {
+    let is_due = facts.has_unstored(member, &facts.current_rejections(member.stage?));
+    is_due.then(|| (facts.to_share(member), facts.failure_to_follow(member)))
 }

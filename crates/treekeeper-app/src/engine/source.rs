@@ -12,6 +12,7 @@ use treekeeper_core::treefile::{Diagnostic, SourceFile};
 use super::commit_cache::{CachedCommit, CommitCache};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::decrypt::Decrypters;
+use super::early_fetch::EarlyFetch;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
 use super::mounts::{content, mounted};
@@ -31,6 +32,7 @@ pub struct RepositorySource {
     limits: ReadLimits,
     decrypters: Decrypters,
     mirror: Option<Mirror>,
+    early: Option<EarlyFetch>,
     asks_mirror_first: bool,
     is_fetch_optional: bool,
     /// Whether only the remote's tip was read, so that the mirror may lack its objects.
@@ -52,6 +54,7 @@ impl RepositorySource {
             limits,
             decrypters: Decrypters::default(),
             mirror: None,
+            early: None,
             asks_mirror_first: false,
             is_fetch_optional: false,
             is_unfetched: false,
@@ -64,6 +67,17 @@ impl RepositorySource {
     /// Makes the source look commits up in a cache, and add the commits that it reads.
     pub fn with_cache(mut self, cache: Option<Arc<CommitCache>>) -> RepositorySource {
         self.cache = cache;
+        self
+    }
+
+    /// Makes the source take the tip of the branch from a fetch that has already begun.
+    pub fn continuing(mut self, early: Option<EarlyFetch>) -> RepositorySource {
+        if let Some(early) = early
+            && self.revision.is_none()
+        {
+            self.options.halt = early.halt.clone();
+            self.early = Some(early);
+        }
         self
     }
 
@@ -160,21 +174,33 @@ impl RepositorySource {
 
     fn ask_git(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
         (self.is_unfetched, self.related) = (false, None);
-        if self.revision.is_none() && known.root.is_some() {
-            let tip = self.mirror()?.look().map_err(failure)?;
-            let root = tip.as_ref().and_then(|tip| known.root_of(tip).cloned());
-            if let (Some(tip), Some(root)) = (tip, root) {
-                self.is_unfetched = true;
-                return Ok((tip, root));
+
+        // The tip alone suffices if it is deployed.
+        let mut found = None;
+        let mut tip = None;
+        if let Some(polled) = self.early.take().and_then(EarlyFetch::finish) {
+            let polled = polled.map_err(failure)?;
+            let mirror = self.mirror.insert(polled.mirror);
+            tip = polled.unchanged;
+            match &tip {
+                Some(tip) => mirror.note_tip(tip),
+                None => found = Some(mirror.resolve(None).map_err(failure)?),
             }
+        } else if self.revision.is_none() && known.root.is_some() {
+            tip = self.mirror()?.look().map_err(failure)?;
         }
-        let (requested, asks_mirror_first) = (self.revision.clone(), self.asks_mirror_first);
+        if let Some(tip) = tip
+            && let Some(root) = known.root_of(&tip)
+        {
+            self.is_unfetched = true;
+            return Ok((tip, root.clone()));
+        }
+
+        let requested = self.revision.clone();
+        if self.asks_mirror_first && requested.is_some() {
+            found = self.mirror()?.resolve(requested.as_deref()).ok();
+        }
         let mirror = self.mirror()?;
-        let found = if asks_mirror_first && requested.is_some() {
-            mirror.resolve(requested.as_deref()).ok()
-        } else {
-            None
-        };
         let revision = match found {
             Some(revision) => revision,
             None => {

@@ -48,9 +48,20 @@ pub struct BranchLead {
 
 impl Mirror {
     /// Remembers the tip of the configured branch.
-    pub(super) fn note_tip(&self, tip: &Revision) {
+    pub fn note_tip(&self, tip: &Revision) {
         self.place
             .note_tip(self.options.branch.as_deref().unwrap_or_default(), tip);
+    }
+
+    /// Returns the tip of the branch if it is the one of the last poll, and otherwise fetches. It records no tip.
+    ///
+    /// # Errors
+    /// See [`Mirror::fetch`].
+    pub fn poll(&mut self) -> Result<Option<Revision>, GitError> {
+        match self.ask_tip()? {
+            Some(tip) if self.place.was_tip(&tip) => Ok(Some(tip)),
+            _ => self.fetch().map(|()| None),
+        }
     }
 
     /// Returns how far the configured branch is ahead of `deployed`, without contacting the remote; `None` if the

@@ -246,6 +246,11 @@ impl MirrorLocation {
         (of == branch).then(|| Some((Revision::parse(tip)?, asked)))?
     }
 
+    /// Returns whether a commit is the recorded tip of any branch.
+    pub(crate) fn was_tip(&self, commit: &Revision) -> bool {
+        fs::read_to_string(self.beside("tip")).is_ok_and(|text| text.starts_with(commit.as_str()))
+    }
+
     pub(super) fn beside(&self, end: &str) -> PathBuf {
         let mut name = self.mirror.as_os_str().to_owned();
         name.push(".");

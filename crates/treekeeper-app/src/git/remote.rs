@@ -41,6 +41,10 @@ impl Mirror {
     /// # Errors
     /// A remote that can't be reached, after the configured retries.
     pub fn look(&mut self) -> Result<Option<Revision>, GitError> {
+        Ok(self.ask_tip()?.inspect(|tip| self.note_tip(tip)))
+    }
+
+    pub(super) fn ask_tip(&mut self) -> Result<Option<Revision>, GitError> {
         if !self.place.has_mirror()? || self.place.flaw().is_some() {
             return Ok(None);
         }
@@ -56,9 +60,6 @@ impl Mirror {
             (Some(_), _) | (None, Head::Branch(_)) => remote.id(name).and_then(Revision::parse),
         };
         self.looked = Some(remote);
-        if let Some(tip) = &tip {
-            self.note_tip(tip);
-        }
         Ok(tip)
     }
 
@@ -123,10 +124,15 @@ impl Mirror {
             "--no-auto-maintenance",
             "--no-recurse-submodules",
             "--no-show-forced-updates",
-            "--",
-            self.options.url.argument(),
         ];
-        let arguments = arguments.into_iter().chain(refs.iter().copied());
+        // On the same machine, the search for new deltas takes longer than copying the objects as they are stored.
+        let is_local = self.options.url.transport() == Transport::Local;
+        let server = is_local.then_some("--upload-pack=git -c pack.window=0 upload-pack");
+        let arguments = arguments
+            .into_iter()
+            .chain(server)
+            .chain(["--", self.options.url.argument()])
+            .chain(refs.iter().copied());
         self.remote(Some(repository), arguments, Some(lock), patience)
             .map(drop)
     }

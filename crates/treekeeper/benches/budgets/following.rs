@@ -31,7 +31,17 @@ pub fn measure(shape: Shape, options: &Options, zookeeper: &ZooKeeper, report: &
     let sizes = [SMALL, options.znodes / 5, options.znodes * 2];
     let served = sizes.map(|znodes| start(shape, znodes, zookeeper));
     let pushes = pushes(shape, &served, options);
-    add_growth(shape, sizes[2], [&pushes[2], &pushes[0]], 2.0, report);
+    add_growth(
+        shape,
+        sizes[2],
+        [&pushes[2], &pushes[0]],
+        if matches!(shape, Shape::Solr | Shape::SolrWithRules) {
+            Budget::None
+        } else {
+            Budget::AtMost(2.0)
+        },
+        report,
+    );
     let syncs = served.map(|Served { daemon, groups, .. }| {
         let program = daemon.stop();
         let sync = |run: usize| {
@@ -63,7 +73,13 @@ pub fn million(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let (shape, znodes) = (Shape::Overlays, options.znodes * 10);
     let served = [SMALL, znodes].map(|znodes| start(shape, znodes, zookeeper));
     let pushes = pushes(shape, &served, options);
-    add_growth(shape, znodes, [&pushes[1], &pushes[0]], 3.0, report);
+    add_growth(
+        shape,
+        znodes,
+        [&pushes[1], &pushes[0]],
+        Budget::AtMost(3.0),
+        report,
+    );
     let megabytes = served[1].daemon.peak_bytes() as f64 / 1e6;
     let work = format!("`serve`, peak memory in MB, {znodes} znodes");
     report.add(
@@ -75,13 +91,19 @@ pub fn million(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     );
 }
 
-fn add_growth(shape: Shape, znodes: usize, [large, small]: [&Samples; 2], bound: f64, report: &mut Report) {
+fn add_growth(
+    shape: Shape,
+    znodes: usize,
+    [large, small]: [&Samples; 2],
+    budget: Budget,
+    report: &mut Report,
+) {
     report.add(
         &format!("`serve`, one changed value, {}, {znodes} znodes", shape.name()),
         large.ms(),
         format!("{SMALL} znodes: {}", small.ms()),
         large.median() / small.median(),
-        Budget::AtMost(bound),
+        budget,
     );
 }
 

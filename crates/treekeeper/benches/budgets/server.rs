@@ -260,8 +260,9 @@ pub fn read_from_afar(options: &Options, connect: &str, report: &mut Report) {
 }
 
 /// Adds the line of reading `znodes` znodes, compared with pre-encoded frames.
-pub fn add_read(znodes: usize, turns: &[[f64; 3]], report: &mut Report) {
-    let [ours, singles, multis] = [0, 1, 2].map(|way| Samples::new(turns.iter().map(|it| it[way]).collect()));
+pub fn add_read(znodes: usize, turns: &[[f64; 4]], report: &mut Report) {
+    let [ours, singles, multis, expected] =
+        [0, 1, 2, 3].map(|way| Samples::new(turns.iter().map(|it| it[way]).collect()));
     report.add(
         &format!("read {znodes} znodes, times faster"),
         ours.ms(),
@@ -271,6 +272,13 @@ pub fn add_read(znodes: usize, turns: &[[f64; 3]], report: &mut Report) {
             multis.ms()
         ),
         singles.median() / ours.median(),
+        Budget::AtLeast(READ_TIMES_FASTER),
+    );
+    report.add(
+        "the same as a sync does, which expects the paths",
+        expected.ms(),
+        format!("the single reads: {}", singles.ms()),
+        singles.median() / expected.median(),
         Budget::AtLeast(READ_TIMES_FASTER),
     );
 }
@@ -308,8 +316,14 @@ impl Reader {
     }
 
     /// Reads the tree and returns the seconds, and the number of znodes.
-    pub fn read(&self) -> (f64, usize) {
-        let observe = zk::observe(&self.session, &self.scope, ReadMethod::Batched);
+    pub fn read(&self, expected: &zk::ExpectedChildren) -> (f64, usize) {
+        let observe = zk::observe_more(
+            &self.session,
+            Tree::new(LiveNode::unread()),
+            &self.scope,
+            ReadMethod::Batched,
+            expected,
+        );
         let (seconds, tree) = timed(|| self.runtime.block_on(observe));
         (seconds, tree.expect("the tree can be read").len())
     }
@@ -323,6 +337,7 @@ impl Reader {
 /// Our reader and the raw one, to alternate on one tree.
 pub struct Readers {
     ours: Reader,
+    expected: zk::ExpectedChildren,
     address: String,
     frames: Vec<Vec<u8>>,
     singles: Vec<Vec<u8>>,
@@ -332,7 +347,10 @@ pub struct Readers {
 impl Readers {
     /// Returns the readers of the tree that a sync has put below `connect`.
     pub fn new(connect: &str, desired: &DesiredTree) -> Readers {
+        let expected = zk::ExpectedChildren::default();
+        expected.complete(&desired.tree);
         Readers {
+            expected,
             ours: Reader::new(connect),
             address: split(connect).0.to_owned(),
             frames: read_frames(connect, desired),
@@ -341,14 +359,14 @@ impl Readers {
         }
     }
 
-    /// Returns the seconds of our reader, of raw single reads, and of raw multi-reads.
-    pub fn turn(&self) -> [f64; 3] {
+    /// Returns the seconds of our reader, of raw single reads, of raw multi-reads, and of our reader if it expects the paths.
+    pub fn turn(&self) -> [f64; 4] {
         let mut raw = Raw::connect(&self.address);
         let baseline = timed(|| raw.exchange(&self.frames, READS_IN_FLIGHT)).0;
         let singles = timed(|| raw.exchange(&self.singles, SINGLES_IN_FLIGHT)).0;
-        let (ours, znodes) = self.ours.read();
+        let (ours, znodes) = self.ours.read(&Default::default());
         assert_eq!(znodes, self.znodes);
-        [ours, singles, baseline]
+        [ours, singles, baseline, self.ours.read(&self.expected).0]
     }
 
     /// Ends our session.

@@ -22,7 +22,9 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         return apply(syncer, repository, saved, request, clearance);
     }
     let operation = operation(syncer, repository, request, clearance);
-    let source = repository.source(clearance.revision.as_deref());
+    let source = repository
+        .source(clearance.revision.as_deref())
+        .continuing(repository.take_fetch());
     syncer.job(
         if request.check {
             operation.with_server_check()

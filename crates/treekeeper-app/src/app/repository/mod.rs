@@ -4,7 +4,7 @@ pub(super) mod memory;
 pub(super) mod mirror_place;
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::utc;
@@ -12,7 +12,7 @@ use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
 
 use self::memory::GenerationRecord;
-use crate::engine::{CommitCache, Decrypters, RepositorySource};
+use crate::engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};
 use crate::git::{CommitMetadata, GitOptions, Halt, ReadLimits, commit_page, escape, server_path};
 
 /// The git repository that holds the tree files.
@@ -23,6 +23,8 @@ pub struct Repository {
     /// The cache of commits, which clones share; `None` if commits are not cached.
     known: Option<Arc<CommitCache>>,
     decrypters: Decrypters,
+    /// The fetch that the next sync continues.
+    early: Arc<Mutex<Option<EarlyFetch>>>,
 }
 
 impl Repository {
@@ -32,6 +34,7 @@ impl Repository {
             options,
             limits,
             known: None,
+            early: Arc::default(),
             decrypters: Decrypters::default(),
         }
     }
@@ -39,6 +42,19 @@ impl Repository {
     /// Makes the repository decrypt files with these programs.
     pub fn decrypting(self, decrypters: Decrypters) -> Repository {
         Repository { decrypters, ..self }
+    }
+
+    /// Begins to fetch the branch for the next sync of this repository or of a clone of it.
+    pub fn fetching(self) -> Repository {
+        Repository {
+            early: Arc::new(Mutex::new(Some(EarlyFetch::begin(&self.options)))),
+            ..self
+        }
+    }
+
+    /// Takes the fetch that [`Repository::fetching`] has begun.
+    pub fn take_fetch(&self) -> Option<EarlyFetch> {
+        self.early.lock().ok()?.take()
     }
 
     /// Returns whether this machine decrypts files.

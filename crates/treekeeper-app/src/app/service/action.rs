@@ -106,7 +106,8 @@ impl ClusterService {
         // Syncs from cron would push everything else out of the audit log.
         let entry = Some(entry).filter(|_| !is_routine || request.reason.is_some());
         let keeps_idle = command != Some(Command::Sync) || request.action.overrides().drop_reload;
-        let perform = async |run: &mut Run<'_>| Box::pin(self.perform(request, None, run)).await;
+        let service = self.fetching(matches!(&request.action, Action::Sync(sync) if sync.revision.is_none()));
+        let perform = async |run: &mut Run<'_>| Box::pin(service.perform(request, None, run)).await;
         self.recording((entry, keeps_idle), command, (updates, cancel), perform)
             .await
     }

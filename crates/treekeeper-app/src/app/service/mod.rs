@@ -163,6 +163,16 @@ impl ClusterService {
         ClusterService { newest, ..self }
     }
 
+    /// Returns the service of one command, which begins to fetch now if the command needs the newest commit.
+    fn fetching(&self, needs_newest: bool) -> ClusterService {
+        let mut service = self.clone();
+        // A stage fetches while it reads its clusters, and a daemon is connected already.
+        if needs_newest && !self.is_daemon && self.stage().is_none() && self.newest.is_none() {
+            service.repository = service.repository.map(Repository::fetching);
+        }
+        service
+    }
+
     /// Limits the number of changed znodes that an action lists.
     pub fn listing(self, changes_max: usize) -> ClusterService {
         ClusterService { changes_max, ..self }

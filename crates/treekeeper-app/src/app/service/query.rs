@@ -202,11 +202,13 @@ impl ClusterService {
         if !query.checks_on_server() {
             access.session = access.session.for_reading();
         }
+        let service =
+            self.fetching(matches!(query, Query::Plan(Preview::Sync(sync)) if sync.revision.is_none()));
         let mut link = match engine::open(access, updates, cancel).await {
             Ok(link) => link,
             Err(failure) => return self.unreachable(query, failure),
         };
-        let answer = Box::pin(self.query(
+        let answer = Box::pin(service.query(
             query,
             &mut Run {
                 link: &mut link,

@@ -57,6 +57,7 @@ impl MaskedPlan {
                         .chain(manual_reloads(receipt))
                         .map(Line::Warning),
                 );
+                lines.extend(summary::notes(receipt));
                 lines.extend(ending::backup(receipt).filter(|_| !quiet));
                 let notes = summary::restricted(receipt).into_iter().filter(|_| is_text);
                 lines.extend(notes.chain(summary::same_tree(receipt)).map(Line::Text));

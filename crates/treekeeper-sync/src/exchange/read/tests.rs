@@ -133,7 +133,7 @@ fn what_is_as_expected_is_never_listed() {
 fn a_wrong_guess_is_put_right_by_a_listing() {
     let (tree, asked) = read(Server::of(&TREE), &expected(&["/a/x/1", "/a/z"]), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
-    insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/z, ls /a, guess /a/x/1, get /a/y");
+    insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/z, guess /a/x/1, ls /a, get /a/y");
     let (tree, asked) = read(Server::of(&TREE), &expected(&["/a/x", "/a/y", "/a/z"]), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
     insta::assert_snapshot!(asked, @"get /a, ls /a, get /a/x, get /a/y, ls /a/x, get /a/x/1");
@@ -177,6 +177,7 @@ fn read_large(
     } else {
         Expected::default()
     };
+    let data = SharedBytes::from(vec![0; large]);
     let (scope, tree) = (Scope::of_roots(["a"]), Tree::new(LiveNode::unread()));
     let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default());
     let (mut in_flight, mut bytes, mut multi_reads) = (VecDeque::<Batch>::new(), Vec::new(), 0);
@@ -197,6 +198,7 @@ fn read_large(
                     ReadKind::Data { .. } | ReadKind::Guess(_) if batch.wants_sizes => {
                         Answer::Size(size(path))
                     }
+                    _ if path.contains('x') => Answer::Found(Found::Data(data.clone(), Stat::default())),
                     _ => Answer::Found(server.answer((what, path))),
                 };
                 let answers = batch.reads().map(answer).collect();

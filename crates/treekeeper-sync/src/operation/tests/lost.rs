@@ -91,7 +91,7 @@ fn every_kind_of_conflict_is_planned_again_and_nothing_else_is() {
     ] {
         let reported = World::new().answers([rejected(0, 3, cause.clone())]).sync();
         assert!(
-            reported.contains("commit read observe commit back\napplied"),
+            reported.contains("commit read observe commit\napplied"),
             "{cause}: {reported}"
         );
     }

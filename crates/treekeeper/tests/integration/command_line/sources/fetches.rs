@@ -80,11 +80,10 @@ fn who_lacks_the_deployed_commit_fetches_it() {
     );
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     scene.treekeeper.run(&["sync"]).expect(0);
-    // The tip is deployed, but by another machine: the list is requested without result, then again after the
-    // fetch.
+    // The tip is deployed, but by another machine.
     assert_snapshot!(
         git_of(&scene, &other, &["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree ls-tree"
+        @"cat-file fetch for-each-ref ls-remote ls-tree"
     );
     assert_snapshot!(git_of(&scene, &other, &["sync"]), @"ls-remote");
     assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"

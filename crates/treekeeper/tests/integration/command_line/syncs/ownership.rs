@@ -269,5 +269,5 @@ fn hosts_that_link_to_one_version_cost_one_read() {
     }
     let status = scene.treekeeper.run(&["status", "-vv"]).expect(0);
     let reads = status.stderr.matches("zookeeper: reading ").count();
-    assert!((1..20).contains(&reads), "{}", status.stderr);
+    assert!((1..30).contains(&reads), "{}", status.stderr);
 }

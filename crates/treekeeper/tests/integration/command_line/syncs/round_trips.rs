@@ -1,8 +1,11 @@
-//! How many requests a sync without changes sends to ZooKeeper.
+//! How many requests a command sends to ZooKeeper, and when.
 //!
 //! A proxy counts what the client sends; a request is a round trip at most.
 
-use treekeeper_testkit::proxy::{Counted, Proxy, Script};
+use std::time::Duration;
+
+use treekeeper_testkit::proxy::{Counted, Proxy, Script, distant};
+use treekeeper_testkit::waiting::wait;
 use treekeeper_testkit::wire::CONNECT;
 
 use crate::support::commands::scene::Scene;
@@ -35,4 +38,37 @@ fn a_sync_with_nothing_to_do_makes_at_most_three_round_trips() {
     }
     let with_hosts = requests(&scene);
     assert!((1..=3).contains(&with_hosts), "{with_hosts} requests");
+}
+
+#[test]
+fn a_read_over_a_slow_link_asks_for_each_size() {
+    const EXISTS: i32 = 3;
+    let children: String = (0..2_000).map(|number| format!("  /n{number}\n")).collect();
+    let scene = Scene::synced(&[("a.zk", &format!("/a\n{children}"))]);
+    let proxy = Proxy::start(&scene.connect);
+    let connect = distant(&proxy.connect(&scene.connect), Duration::from_millis(20));
+    scene
+        .treekeeper
+        .run(&["diff", "--exit-code", "--zookeeper", &connect])
+        .expect(0);
+    assert!(proxy.frames(EXISTS) >= 2_000);
+}
+
+#[test]
+fn git_fetches_while_zookeeper_has_not_answered() {
+    let scene = Scene::new();
+    scene.commit("first", &[("a.zk", "/a\n")]);
+    let proxy = Proxy::start_with(
+        &scene.connect,
+        Script {
+            counted: Counted::Frames,
+            ..Script::default()
+        },
+    );
+    proxy.hold(1);
+    let sync = scene
+        .treekeeper
+        .start(&["sync", "-vvv", "--zookeeper", &proxy.connect(&scene.connect)]);
+    proxy.at(1, || wait("the fetch", || sync.messages().contains("git fetch")));
+    sync.finish().expect(0);
 }

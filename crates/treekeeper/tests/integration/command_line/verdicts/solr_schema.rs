@@ -139,7 +139,10 @@ fn the_daemon_asks_once_and_an_admin_overrides() {
     let send = |line: &str, body| {
         request(
             &address,
-            &format!("{line} HTTP/1.0\r\nAuthorization: Bearer {}", token.trim()),
+            &format!(
+                "{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}",
+                token.trim()
+            ),
             body,
         )
         .1

@@ -183,6 +183,8 @@ codes! {
     UNSUPPORTED_WILDCARD = "TK0585";
     /// A Solr handler names a field or an update chain that its configset lacks.
     CONTRADICTORY_CONFIGSET = "TK0586";
+    /// A configset's `solrconfig.xml` is not at its top.
+    MISPLACED_CONFIG = "TK0587";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.
@@ -205,7 +207,7 @@ codes! {
     RESERVED = "TK1010";
     /// The plan deletes a protected znode.
     PROTECTED = "TK1012";
-    /// A commit without tree files would prune everything.
+    /// A commit has lost all its tree files and mounts.
     NO_FILES = "TK1013";
     /// Earlier syncs of this tree read the files of a commit differently.
     OTHER_MEANING = "TK1014";
@@ -243,6 +245,8 @@ codes! {
     CONFIGSET_IN_USE = "TK1030";
     /// A schema change would break the index of a Solr collection.
     BREAKS_INDEX = "TK1031";
+    /// The repository's HEAD names another branch than the cluster follows.
+    OTHER_BRANCH = "TK1032";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

@@ -43,6 +43,7 @@ impl Source<'_> {
         }
         let root = root.cloned();
         Answer::Fetched {
+            branch: None,
             revision: target,
             repository: root.unwrap_or_else(|| revision(&self.repository.root())),
         }

@@ -5,17 +5,21 @@
 
 mod admission;
 mod blocker;
+mod branch;
 mod conflicts;
 mod hosts;
 
 use jiff::Timestamp;
 
-use crate::model::cluster::{ClusterReading, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote};
+use crate::model::cluster::{
+    ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
+};
 use crate::model::protect::{Glob, ProtectedBy, Protection};
 use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, SyncGrants, utc};
 
 pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
+pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 
@@ -49,6 +53,8 @@ pub struct Target {
     pub revision: Revision,
     /// The repository's root commit.
     pub repository: Revision,
+    /// Its branch; `None` if the commit was named.
+    pub branch: Option<TargetBranch>,
     /// How its files are read.
     pub meaning: Meaning,
     /// How it relates to the deployed commit; `None` if there is nothing to compare.
@@ -109,6 +115,16 @@ pub fn blockers(
                 ours: target.repository.clone(),
             });
         }
+        if state
+            .repository
+            .as_ref()
+            .is_some_and(|recorded| is_of(recorded, target))
+            && let Some(blocker) = other_branch(state, target)
+        {
+            // The history of another branch was not rewritten.
+            blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
+            blockers.push(blocker);
+        }
         blockers.extend(other_meaning(reading, target).filter(|_| !policy.grants.adopt));
         blockers.extend(other_lock(reading, policy));
         blockers.extend(other_hosts(reading));
@@ -139,12 +155,12 @@ fn is_of(recorded: &Revision, target: &Target) -> bool {
 /// Another repository is a blocker by itself, so its settings are not compared.
 pub fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocker> {
     let state = reading.state.state()?;
-    let recorded = state.meaning.as_ref()?;
+    let recorded = state.other_meaning(&target.meaning)?;
     let is_ours = state
         .repository
         .as_ref()
         .is_some_and(|recorded| is_of(recorded, target));
-    (is_ours && *recorded != target.meaning).then(|| Blocker::OtherMeaning {
+    is_ours.then(|| Blocker::OtherMeaning {
         recorded: recorded.clone(),
         ours: target.meaning.clone(),
     })
@@ -236,4 +252,22 @@ fn unconverged(
     });
     let absences = rules.absences(reading, now).into_iter().map(Blocker::Absent);
     lagging.chain(unread).chain(absences).collect()
+}
+
+/// Returns a blocker if the sync would leave the cluster's branch without being asked to.
+fn other_branch(state: &ClusterState, target: &Target) -> Option<Blocker> {
+    let recorded = state.branch.as_ref()?;
+    let ours = target.branch.as_ref()?;
+    let is_allowed = match ours.choice {
+        BranchChoice::Explicit => true,
+        BranchChoice::Default => ours.name == *recorded,
+        BranchChoice::Successor => matches!(
+            target.relation,
+            None | Some((Relation::Same | Relation::Forward, _))
+        ),
+    };
+    (!is_allowed).then(|| Blocker::OtherBranch {
+        recorded: recorded.clone(),
+        ours: ours.clone(),
+    })
 }

@@ -90,12 +90,18 @@ fn lifting(lift: &LiftBlocker, command: Command) -> String {
              deploys the newest commit"
                 .to_owned()
         }
-        (LiftBlocker::NoFiles, _) => {
-            "if the files have moved, pass their directory with `--path`; to delete everything, \
-             commit files that say so, or sync without `--prune-roots`, which leaves the \
-             znodes as orphans"
-                .to_owned()
-        }
+        (LiftBlocker::NoFiles(moved_to), _) => format!(
+"to follow a move, add `--path {} --adopt` and set `git.path`; to define nothing on purpose, \
+             commit an empty `.zk` file",
+shell_word(&printable(moved_to.as_deref().unwrap_or("NEW")))
+),
+(LiftBlocker::OtherBranch { recorded, ours }, _) => {
+let switch = format!("`--branch {}` to follow that branch from now on", shell_word(&printable(ours)));
+match recorded {
+Some(recorded) => format!("add `--branch {}` to stay on the cluster's branch, or {switch}", shell_word(&printable(recorded))),
+None => format!("the cluster's branch is gone; restore it, or add {switch}"),
+}
+}
         (LiftBlocker::Protection(protected_by), _) => protected(*protected_by).to_owned(),
         (LiftBlocker::Drift, _) => {
             "`treekeeper diff` shows the drift and `treekeeper capture` writes it into a clone; add `--on-drift keep` to \
@@ -415,6 +421,16 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
         }
     }
     .to_owned()
+}
+
+/// Describes a rollback that changes nothing, given the last commit that changed a znode and the one before it.
+pub fn idle_rollback(target: &Revision, last_change: Option<(&str, &str)>) -> String {
+    let mut warning = format!("a rollback to {target:.12} changes no znode");
+    if let Some((changed, before)) = last_change {
+        warning +=
+            &format!("; `treekeeper rollback {before:.12}` undoes the last change, which {changed:.12} made");
+    }
+    printable(&warning).into_owned()
 }
 
 #[cfg(test)]

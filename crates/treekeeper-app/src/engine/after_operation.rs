@@ -1,11 +1,10 @@
 //! Requests to the servers after an operation has ended, mostly to complete its receipt. Their failures do not change
 //! the outcome.
 
-use treekeeper_core::code::Code;
 use treekeeper_core::model::backup::BACKUPS_PATH;
 use treekeeper_core::model::{SharedBytes, ZnodePath};
 use treekeeper_core::operation::Unsaved;
-use treekeeper_core::operation::{Failure, Op, Receipt, Restricted};
+use treekeeper_core::operation::{Op, Receipt, Restricted};
 use treekeeper_core::plan::{Change, Plan};
 
 use crate::zk::{self, Session};
@@ -40,20 +39,6 @@ pub(super) async fn note_missed(session: &Session, notes: Vec<Op>) {
         let noted = zk::write_once(session, notes).await;
         tracing::debug!("recorded missing hosts: {noted:?}");
     }
-}
-
-/// Checks whether the connections broke because the servers drop requests as large as the plan's largest transaction,
-/// and returns that failure if so.
-pub(super) async fn dropped(session: &Session, receipt: &Receipt) -> Option<Failure> {
-    let bytes = receipt.batches.iter().map(|batch| batch.bytes).max()?;
-    let is_taken = zk::accepts_request_size(session, bytes).await.unwrap_or(true);
-    (!is_taken).then(|| {
-        Failure::new(format!(
-            "the servers drop requests of {bytes} bytes, the size of a transaction in this plan"
-        ))
-        .with_code(Code::REQUEST_DROPPED)
-        .with_hint("lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server")
-    })
 }
 
 /// Returns the new znodes of a plan that would not be open to every client. Returns none if the ACLs can't be read,

@@ -8,6 +8,7 @@ use treekeeper_core::operation::{Answer, Event, Failure, Receipt, Request, Times
 use treekeeper_core::plan::{Change, Plan};
 use treekeeper_core::snapshot::Snapshot;
 
+use super::annotate::annotate;
 use super::{Job, RepositorySource, no_repository};
 
 /// Runs a read-only job to completion, passing each event to `on_event` as it happens.
@@ -26,6 +27,9 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
             Request::Done(mut receipt) => {
                 if let (Some(plan), Some(repository)) = (&mut receipt.plan, &mut repository) {
                     show_deployed_values(Arc::make_mut(plan), snapshot, repository, &rules_read);
+                }
+                if let Some(Ok(mirror)) = repository.as_mut().map(RepositorySource::mirror) {
+                    annotate(&mut receipt, mirror);
                 }
                 return *receipt;
             }
@@ -46,19 +50,19 @@ fn perform(
     let git = || repository.ok_or_else(no_repository);
     Ok(match request {
         Request::ReadCluster(_) => Answer::Cluster(snapshot.cluster.clone()),
-        Request::Fetch { known, .. } => {
-            let (revision, repository) = git()?.fetch(known)?;
-            Answer::Fetched { revision, repository }
-        }
+        Request::Fetch { known, .. } => git()?.fetch_target(known)?,
         Request::Relate { deployed, target } => Answer::Relation(git()?.relation(deployed, target)?),
         Request::ListBetween {
             deployed,
             target,
             commits_max,
         } => git()?.between(deployed, target, *commits_max)?,
-        Request::ReadFiles { revision, rules, .. } => {
-            git()?.read_desired(revision, rules, &Arc::default())?
-        }
+        Request::ReadFiles {
+            revision,
+            path,
+            rules,
+            ..
+        } => git()?.read_desired_at(path.clone(), revision, rules, &Arc::default())?,
         Request::Observe(scope) => {
             let live = snapshot
                 .observe(&scope.subtrees, &scope.nodes)

@@ -20,11 +20,13 @@ use treekeeper_core::operation::{
 };
 use treekeeper_core::report::steps;
 
-use super::after_operation::{dropped, note_missed, restricted, warn_if_backup_denied};
+use super::after_operation::{note_missed, restricted, warn_if_backup_denied};
+use super::annotate::{annotate, needs_annotation};
 use super::approve::approve;
 use super::connection::compute_digest_in_background;
 use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
+use super::request_size::{check_largest_write, dropped};
 use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::progress::Amount;
 use crate::solr::{Solr, read_for_plan};
@@ -83,6 +85,7 @@ pub async fn drive(
         *plans = operation.take_memory().unwrap_or_default();
     }
     driver.conclude(&mut receipt).await;
+    driver.conclude_with_git(&mut receipt).await;
     if holds_trees && driver.link.diff_cache.is_none() {
         // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
         std::thread::spawn(move || drop(operation));
@@ -217,9 +220,10 @@ impl Driver<'_> {
             }
             Request::ReadFiles {
                 revision,
+                path,
                 rules,
                 prefetch,
-            } => self.read_files(revision, rules, prefetch).await?,
+            } => self.read_files(revision, path, rules, prefetch).await?,
             Request::Prepare { hosts, state } => {
                 zk::prepare(session, hosts.as_ref(), state.as_deref()).await?;
                 Answer::Done
@@ -244,7 +248,10 @@ impl Driver<'_> {
                 let (hosts, state) = (hosts.as_ref(), state.as_deref());
                 Answer::ServerChecked(zk::check_on_server(session, hosts, state, &commitment).await?)
             }
-            Request::CheckAccess(plan) => Answer::Denied(zk::denied(session, &plan).await?),
+            Request::CheckAccess(plan) => {
+                check_largest_write(session, &plan).await?;
+                Answer::Denied(zk::denied(session, &plan).await?)
+            }
             Request::Barrier => {
                 let held = zk::barrier(session, &self.link.lock.candidates).await?;
                 Answer::BarrierAnswered {
@@ -289,21 +296,26 @@ impl Driver<'_> {
         self.prefetch = None;
         self.read_ahead(prefetch);
         let git = self.git()?;
-        let (revision, repository) = match git
-            .idle()
-            .and_then(|source| source.cached_commit_and_root(&known))
-        {
-            Some(recalled) => recalled,
-            None => git.ask(move |source| source.fetch(&known)).await?,
+        let named = git.idle().filter(|source| !source.is_of_branch);
+        let answer = match named.and_then(|source| source.cached_commit_and_root(&known)) {
+            Some((revision, repository)) => Answer::Fetched {
+                revision,
+                repository,
+                branch: None,
+            },
+            None => git.ask(move |source| source.fetch_target(&known)).await?,
         };
-        self.fetched = Some(revision.clone());
-        Ok(Answer::Fetched { revision, repository })
+        if let Answer::Fetched { revision, .. } = &answer {
+            self.fetched = Some(revision.clone());
+        }
+        Ok(answer)
     }
 
     /// Reads the files, and meanwhile prefetches the part of the tree that will most likely be requested.
     async fn read_files(
         &mut self,
         revision: Revision,
+        path: Option<String>,
         rules: Arc<Rules>,
         prefetch: Scope,
     ) -> Result<Answer, Failure> {
@@ -317,10 +329,14 @@ impl Driver<'_> {
         };
         let is_target = self.fetched.as_ref() == Some(&revision);
         let git = self.git.as_mut().ok_or_else(no_repository)?;
-        let known = git
-            .idle()
-            .and_then(|source| source.cached_tree(&revision, &rules));
-        let read = move |source: &mut RepositorySource| source.read_desired(&revision, &rules, &progress);
+        let known = match path {
+            None => git
+                .idle()
+                .and_then(|source| source.cached_tree(&revision, &rules)),
+            Some(_) => None,
+        };
+        let read =
+            move |source: &mut RepositorySource| source.read_desired_at(path, &revision, &rules, &progress);
         let read = async {
             match known {
                 Some(known) => Ok(known),
@@ -373,6 +389,27 @@ impl Driver<'_> {
                 warn_if_backup_denied(&self.link.session, receipt).await;
             }
             _ => {}
+        }
+    }
+
+    /// Notes the deployed branch for the next fetch, or adds what only git knows. A failure loses only that.
+    async fn conclude_with_git(&mut self, receipt: &mut Receipt) {
+        let Some(git) = &mut self.git else {
+            return;
+        };
+        if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.branch.clone()) {
+            let _ = git
+                .ask(move |source| Ok(source.mirror()?.prefer_branch(Some(&branch))))
+                .await;
+        } else if needs_annotation(receipt) {
+            let mut copy = Box::new(receipt.clone());
+            let annotating = git.ask(move |source| {
+                annotate(&mut copy, source.mirror()?);
+                Ok(copy)
+            });
+            if let Some(Ok(annotated)) = self.cancel.run_until_cancelled(annotating).await {
+                *receipt = *annotated;
+            }
         }
     }
 

@@ -6,6 +6,7 @@
 mod access_keys;
 mod after_operation;
 mod against;
+mod annotate;
 mod approve;
 mod branch;
 mod commit_cache;
@@ -22,6 +23,7 @@ mod live;
 mod mounts;
 mod prefetch;
 mod reopen;
+mod request_size;
 mod revise;
 mod settings;
 mod source;

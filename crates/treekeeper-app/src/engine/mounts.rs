@@ -72,7 +72,13 @@ pub(super) fn read_mounted(
         match layer::select(one, &listed, &rules.layer_limits) {
             Err(found) => wrong.extend(found),
             Ok(chosen) => {
-                let name = |place: usize| String::from_utf8_lossy(listed[place].path).into_owned();
+                let name = |place: usize| {
+                    let file = String::from_utf8_lossy(listed[place].path);
+                    one.mount
+                        .without_subdirectory(&file)
+                        .unwrap_or_default()
+                        .into_owned()
+                };
                 let chosen = chosen.into_iter().map(|place| (places[place], name(place)));
                 mounts.push(chosen.collect::<Vec<_>>());
             }

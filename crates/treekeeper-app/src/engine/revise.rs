@@ -172,7 +172,7 @@ impl CommitReader<'_> {
         for (place, declared) in mounts.iter().enumerate() {
             for Changed { entry, how } in changes {
                 let path = within(&entry.name, declared.mount.from.as_bytes()).map(String::from_utf8_lossy);
-                let Some(path) = path.filter(|path| !declared.skips(path)) else {
+                let Some(path) = path.as_deref().and_then(|file| declared.path_of_file(file)) else {
                     continue;
                 };
                 let removed = &mut edits.entry(place).or_default().removed;

@@ -29,6 +29,8 @@ const QUICK_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct RepositorySource {
     options: GitOptions,
     revision: Option<String>,
+    /// Whether the commit was taken from the branch, and not named by an operator.
+    pub(super) is_of_branch: bool,
     limits: ReadLimits,
     decrypters: Decrypters,
     mirror: Option<Mirror>,
@@ -50,6 +52,7 @@ impl RepositorySource {
     pub fn new(options: GitOptions, revision: Option<String>, limits: ReadLimits) -> RepositorySource {
         RepositorySource {
             options,
+            is_of_branch: revision.is_none(),
             revision,
             limits,
             decrypters: Decrypters::default(),
@@ -78,6 +81,12 @@ impl RepositorySource {
             self.options.halt = early.halt.clone();
             self.early = Some(early);
         }
+        self
+    }
+
+    /// Declares that the named commit was taken from the branch, as by a stage.
+    pub fn of_branch(mut self) -> RepositorySource {
+        self.is_of_branch = true;
         self
     }
 
@@ -137,6 +146,28 @@ impl RepositorySource {
         Ok(())
     }
 
+    /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
+    pub(super) fn fetch_target(&mut self, known: &KnownCommits) -> Result<Answer, Failure> {
+        let recorded = known.branch.as_deref();
+        // A cluster without a record must not reset the branch that its fleet shares.
+        let chooses_branch = self.revision.is_none() || (self.is_of_branch && recorded.is_some());
+        if chooses_branch && self.early.is_none() {
+            self.mirror()?.prefer_branch(recorded);
+        }
+
+        let (revision, repository) = self.fetch(known)?;
+        let branch = if self.is_of_branch {
+            self.mirror()?.target_branch(recorded).map_err(failure)?
+        } else {
+            None
+        };
+        Ok(Answer::Fetched {
+            revision,
+            repository,
+            branch,
+        })
+    }
+
     /// Fetches, resolves the revision once, and returns it with the repository's root commit.
     ///
     /// If the branch's tip is already known, only the remote's refs are read; the fetch happens when objects
@@ -178,8 +209,16 @@ impl RepositorySource {
         // The tip alone suffices if it is deployed.
         let mut found = None;
         let mut tip = None;
-        if let Some(polled) = self.early.take().and_then(EarlyFetch::finish) {
-            let polled = polled.map_err(failure)?;
+        let polled = self
+            .early
+            .take()
+            .and_then(EarlyFetch::finish)
+            .transpose()
+            .map_err(failure)?;
+        // The early fetch could only guess the cluster's branch.
+        if let Some(mut polled) = polled
+            && !polled.mirror.prefer_branch(known.branch.as_deref())
+        {
             let mirror = self.mirror.insert(polled.mirror);
             tip = polled.unchanged;
             match &tip {
@@ -203,10 +242,7 @@ impl RepositorySource {
         let mirror = self.mirror()?;
         let revision = match found {
             Some(revision) => revision,
-            None => {
-                mirror.fetch().map_err(failure)?;
-                mirror.resolve(requested.as_deref()).map_err(failure)?
-            }
+            None => mirror.fetch_revision(requested.as_deref()).map_err(failure)?,
         };
         if let Some(root) = known.root_of(&revision) {
             return Ok((revision, root.clone()));
@@ -314,6 +350,30 @@ impl RepositorySource {
             });
         }
         Ok(answer)
+    }
+
+    /// Like [`RepositorySource::read_desired`], but from the directory `path`, if one is given.
+    pub(super) fn read_desired_at(
+        &mut self,
+        path: Option<String>,
+        revision: &Revision,
+        rules: &Arc<Rules>,
+        progress: &Progress,
+    ) -> Result<Answer, Failure> {
+        let Some(path) = path else {
+            return self.read_desired(revision, rules, progress);
+        };
+        RepositorySource::new(
+            GitOptions {
+                path,
+                ..self.options.clone()
+            },
+            None,
+            self.limits.clone(),
+        )
+        .with_cache(self.cache.clone())
+        .decrypting(self.decrypters.clone())
+        .read_desired(revision, rules, progress)
     }
 
     /// Returns the desired tree from a full read, which is the reference for the incremental read.

@@ -12,11 +12,13 @@ use super::below::{DirectoryFiles, FileSource};
 use super::clone::top_of_clone;
 use super::error::GitError;
 use super::listing::Entry;
-use super::worktree::{Snapshot, ignored_and_filtered};
+use super::worktree::{Snapshot, WorktreeFiles, list_worktree};
 
 /// How a commit would differ from the files below one directory. The default is no difference.
 #[derive(Default)]
 pub struct Committed {
+    /// The files that git tracks or would add, relative to the directory.
+    pub files: BTreeSet<String>,
     /// The top of the clone, or the directory if it is in none. All paths are absolute.
     top: PathBuf,
     /// Files and directories.
@@ -32,13 +34,21 @@ impl Committed {
     /// Asks git about a directory. Without git, or if git ignores the directory itself, the files are used unchanged.
     pub fn of(directory: &Path) -> Committed {
         let directory = absolute(directory);
-        let (ignored, filtered) = ignored_and_filtered(&directory).unwrap_or_default();
+        let WorktreeFiles {
+            added,
+            ignored,
+            filtered,
+        } = list_worktree(&directory).unwrap_or_default();
         let whole = |names: Vec<PathBuf>| names.iter().map(|name| directory.join(name)).collect();
         let ignored: BTreeSet<PathBuf> = whole(ignored);
         if ignored.contains(&directory) {
             return Committed::default();
         }
         Committed {
+            files: added
+                .iter()
+                .map(|name| name.to_string_lossy().into_owned())
+                .collect(),
             top: top_of_clone(&directory).unwrap_or(&directory).to_owned(),
             ignored,
             filtered: whole(filtered),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strum::Display;
 use treekeeper_core::code::Code;
-use treekeeper_core::model::listed;
+use treekeeper_core::model::{listed, shell_word};
 
 use super::complaint::fetch_hint;
 use super::text::escape;
@@ -218,8 +218,10 @@ pub enum GitError {
         detail: String,
     },
     /// The configured directory is not in the commit: that never means "delete all".
-    #[error("directory {path} is not in commit {revision}")]
+    #[error("directory {path} is not in commit {revision}{}", if moved_to.is_empty() { String::new() } else { format!("; tree files or mounts are in {}", escape(&listed(moved_to, 5))) })]
     DirectoryMissing {
+        /// The directories that have tree files or a repository file.
+        moved_to: Vec<String>,
         /// The configured directory.
         path: String,
         revision: String,
@@ -354,7 +356,15 @@ impl GitError {
             GitError::RepositoryEmpty { .. } => {
                 "commit the files, and push them if this is a remote repository".to_owned()
             }
-            GitError::NoDefaultBranch { available, .. } | GitError::BranchMissing { available, .. } => {
+            GitError::NoDefaultBranch {
+                kind: HeadKind::Detached,
+                ..
+            } => {
+                "give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`"
+                    .to_owned()
+            }
+            GitError::BranchMissing { branch, .. } => format!("correct `--branch`; a local clone gets the branch with `git fetch origin {}`", shell_word(&format!("{branch}:{branch}"))),
+GitError::NoDefaultBranch { available, .. } => {
                 format!(
                     "choose a branch: --branch {}",
                     available.first().map_or("NAME", String::as_str)
@@ -364,6 +374,10 @@ impl GitError {
             GitError::RevisionAmbiguous { revision, .. } => {
                 format!("use the full commit id, refs/heads/{revision} or refs/tags/{revision}")
             }
+            GitError::DirectoryMissing { moved_to, .. } if moved_to.len() == 1 => format!(
+                "correct `--path`; to follow a move, sync with `--path {} --adopt` and set `git.path`",
+                shell_word(&escape(&moved_to[0]))
+            ),
             GitError::DirectoryMissing { .. } | GitError::NotADirectory { .. } => {
                 "set the directory of the tree files with --path".to_owned()
             }

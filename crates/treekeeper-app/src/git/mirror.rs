@@ -39,6 +39,10 @@ pub struct Mirror {
     /// Bytes of mounted files and of values that were read.
     pub(super) bytes_below: u64,
     fetched: Option<Fetched>,
+    /// The branch that replaces the HEAD of a clone with a work tree.
+    pub(super) preferred_branch: Option<String>,
+    /// The revision that will be resolved after a fetch, if it is not the branch's tip.
+    pub(super) requested: Option<String>,
     /// The remote's refs from the last [`Mirror::look`], for the fetch that follows.
     pub(super) looked: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
@@ -75,7 +79,9 @@ impl Mirror {
             );
         }
         let runner = Runner::new(&options);
-        Ok(Mirror {
+        let mut mirror = Mirror {
+            preferred_branch: None,
+            requested: None,
             options,
             place,
             directory,
@@ -87,7 +93,16 @@ impl Mirror {
             entries: None,
             renewed: false,
             ssh_configured: false,
-        })
+        };
+        mirror.preferred_branch = mirror.noted_preference();
+        Ok(mirror)
+    }
+
+    /// Fetches, and resolves `revision`, which may be `HEAD` or a commit that only a detached HEAD reaches.
+    pub fn fetch_revision(&mut self, revision: Option<&str>) -> Result<Revision, GitError> {
+        self.requested = revision.map(str::to_owned);
+        self.fetch()?;
+        self.resolve(revision)
     }
 
     /// Makes the mirror match the remote repository, with the configured retries.
@@ -116,8 +131,15 @@ impl Mirror {
 
     /// Returns the configured branch, else the remote's default as of the last fetch.
     pub fn followed_branch(&self) -> Option<String> {
-        let noted = || std::fs::read_to_string(self.place.beside(DEFAULT_BRANCH)).ok();
-        self.options.branch.clone().or_else(noted)
+        let looked = self.looked.as_ref().map(|remote| &remote.head);
+        match looked.or_else(|| self.fetched.as_ref()?.head.as_ref()) {
+            Some(head) => self.wished(Some(head)).map(str::to_owned),
+            None => self
+                .options
+                .branch
+                .clone()
+                .or_else(|| std::fs::read_to_string(self.place.beside(DEFAULT_BRANCH)).ok()),
+        }
     }
 
     /// Returns the commit of the branch or, if given, of `revision`: a branch, a tag or a commit id.
@@ -315,10 +337,7 @@ impl Mirror {
                 (None, Some(head)) => Some(head.clone()),
                 (Some(_), _) => None,
             };
-            let wished = head
-                .as_ref()
-                .map_or(this.options.branch.as_deref(), |head| this.wished(head));
-            match this.fetch_into(&mirror, wished, lock, patience) {
+            match this.fetch_into(&mirror, head.as_ref(), lock, patience) {
                 Err(GitError::FetchFailed { detail, .. })
                     if !this.renewed
                         && (detail.contains(OTHER_FORMAT)
@@ -358,7 +377,7 @@ impl Mirror {
                 }
                 this.place.write_config(is_sha256)?;
             }
-            this.fetch_into(&fresh, this.wished(&remote.head), lock, patience)?;
+            this.fetch_into(&fresh, Some(&remote.head), lock, patience)?;
             Ok(Some(remote.head))
         })?;
         self.place.replace()?;
@@ -366,10 +385,10 @@ impl Mirror {
     }
 
     /// Returns the branch to follow: the configured branch, else the remote's default.
-    fn wished<'a>(&'a self, head: &'a Head) -> Option<&'a str> {
+    pub(super) fn wished<'a>(&'a self, head: Option<&'a Head>) -> Option<&'a str> {
         match (&self.options.branch, head) {
-            (Some(branch), _) | (None, Head::Branch(branch)) => Some(branch),
-            (None, Head::Detached | Head::Unborn) => None,
+            (Some(branch), _) | (None, Some(Head::Branch(branch))) => Some(branch),
+            (None, _) => None,
         }
     }
 
@@ -381,6 +400,7 @@ impl Mirror {
                 "--format=%(objectname) %(refname)",
                 "refs/heads/",
                 "refs/tags/",
+                refs::REMOTE_HEAD,
             ],
             Input::Empty,
         )?;

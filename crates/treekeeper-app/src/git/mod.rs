@@ -10,6 +10,7 @@ mod below;
 mod blame;
 mod blob_cache;
 mod blobs;
+mod branch;
 mod changes;
 mod clone;
 mod committed;

@@ -41,6 +41,8 @@ pub struct GitOptions {
     pub environment: Environment,
     /// The flag that interrupts git.
     pub halt: Halt,
+    /// Whether the repository is the snapshot of a shallow or partial clone.
+    pub lacks_history: bool,
 }
 
 impl GitOptions {
@@ -58,6 +60,7 @@ impl GitOptions {
             repack_from_bytes: 64 << 20,
             environment: Environment::inherited(),
             halt: Halt::default(),
+            lacks_history: false,
         })
     }
 

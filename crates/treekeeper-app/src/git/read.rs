@@ -3,8 +3,10 @@
 //! No work tree is used and no symlink is followed: an entry's mode is checked before any byte is read, and every blob
 //! is read once and its id checked. `treekeeper-core` interprets the files.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
+use treekeeper_core::model::file_path::spelled;
 use treekeeper_core::model::{Layers, Revision};
 use treekeeper_core::treefile::SourceFile;
 
@@ -31,6 +33,34 @@ pub struct TreeFiles {
 }
 
 impl Mirror {
+    /// Returns the directories of a commit that have tree files or a repository file, except the configured ones.
+    pub fn other_tree_directories(&self, revision: &Revision) -> Vec<String> {
+        let listing = self
+            .git(
+                [
+                    "ls-tree",
+                    "-r",
+                    "-z",
+                    "--name-only",
+                    "--full-tree",
+                    revision.as_str(),
+                ],
+                Input::Empty,
+            )
+            .unwrap_or_default();
+        let files = listing
+            .split(|byte| *byte == 0)
+            .filter(|name| is_tree_file(name) || is_settings_file(name))
+            .flat_map(std::str::from_utf8);
+        let mut directories: BTreeSet<&str> = files
+            .map(|file| file.rsplit_once('/').map_or(".", |(directory, _)| directory))
+            .collect();
+        for configured in self.options.path.split(':') {
+            directories.remove(spelled(configured).as_str());
+        }
+        directories.into_iter().map(str::to_owned).collect()
+    }
+
     /// Returns the tree files directly in the configured directory at `revision`: `.zk` files first, then
     /// `.zkx`, each sorted by bytes; and the settings file, if there is one.
     ///
@@ -111,6 +141,7 @@ impl Mirror {
             }
         };
         let missing = || GitError::DirectoryMissing {
+            moved_to: self.other_tree_directories(revision),
             path: path(),
             revision: revision.to_string(),
         };

@@ -10,6 +10,8 @@ use super::text::{escape, escape_bytes};
 
 const BRANCHES: &str = "refs/heads/";
 const TAGS: &str = "refs/tags/";
+/// The mirror's copy of the remote's HEAD.
+pub(super) const REMOTE_HEAD: &str = "refs/treekeeper/head";
 
 /// The remote's HEAD.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +65,7 @@ impl Refs {
     /// Returns the branch to use when none is configured.
     pub(crate) fn default_branch<'a>(&self, head: &'a Head, url: &str) -> Result<&'a str, GitError> {
         let available = self.branches();
-        if available.is_empty() {
+        if available.is_empty() && *head != Head::Detached {
             return Err(GitError::RepositoryEmpty { url: url.to_owned() });
         }
         let kind = match head {
@@ -85,7 +87,9 @@ impl Refs {
         if is_digits(revision) && matches!(revision.len(), 40 | 64) {
             return Ok(Target::Digits(revision.to_owned()));
         }
-        let exact = self.0.get(revision);
+        let exact = self
+            .0
+            .get(if revision == "HEAD" { REMOTE_HEAD } else { revision });
         let (branch, tag) = (self.branch(revision), self.0.get(&format!("{TAGS}{revision}")));
         match (exact, branch, tag) {
             (Some(id), ..) => Ok(Target::Ref(id.clone())),
@@ -137,6 +141,25 @@ impl Remote {
     /// Returns the object that a ref names, if it was requested and exists.
     pub(crate) fn id(&self, name: &str) -> Option<&str> {
         self.ids.get(name).map(String::as_str)
+    }
+
+    /// Lets HEAD name `branch` in place of the one that is checked out, if it exists and HEAD is not detached.
+    pub(crate) fn prefer(&mut self, branch: &str) {
+        if self.head != Head::Detached
+            && let Some(id) = self.ids.get(&full_branch(branch)).cloned()
+        {
+            self.head = Head::Branch(branch.to_owned());
+            self.ids.insert("HEAD".to_owned(), id);
+        }
+    }
+
+    /// Returns the branches of the remote's own remotes, with their objects.
+    pub(crate) fn tracked(&self) -> BTreeMap<&str, &str> {
+        let tracked = self.ids.iter().filter_map(|(name, id)| {
+            let (_, branch) = name.strip_prefix("refs/remotes/")?.split_once('/')?;
+            Some((branch, id.as_str()))
+        });
+        tracked.collect()
     }
 
     /// Returns the length of the remote's object ids, if it has any.

@@ -71,27 +71,44 @@ impl Mirror {
         patience: AttemptLimits,
     ) -> Result<Remote, GitError> {
         let url = self.options.url.argument();
-        let arguments = ["ls-remote", "--symref", "--", url]
-            .into_iter()
-            .chain(patterns.iter().copied());
-        let output = self.remote(None, arguments, lock, patience)?;
-        Ok(Remote::parse(&output))
+        let preferred = self.preferred_branch.as_deref().map(refs::full_branch);
+        let mut arguments = vec!["ls-remote", "--symref", "--", url];
+        arguments.extend(patterns);
+        if patterns == ["HEAD"] {
+            arguments.extend(preferred.as_deref());
+        }
+
+        let mut remote = Remote::parse(&self.remote(None, arguments, lock, patience)?);
+        if let Some(branch) = &self.preferred_branch {
+            remote.prefer(branch);
+        }
+        Ok(remote)
     }
 
     /// Makes the branches and tags of `repository` match the remote's, and gets their objects.
     ///
-    /// Pushes to other branches must not block the followed branch, `wished`: if git rejects one of their objects,
-    /// `wished` is fetched alone.
+    /// Pushes to other branches must not block the followed branch: if git rejects one of their objects,
+    /// that branch is fetched alone.
     pub(super) fn fetch_into(
         &self,
         repository: &Path,
-        wished: Option<&str>,
+        head: Option<&Head>,
         lock: &Lock,
         patience: AttemptLimits,
     ) -> Result<(), GitError> {
         let all = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
+        if self
+            .requested
+            .as_ref()
+            .is_some_and(|name| name == "HEAD" || head == Some(&Head::Detached))
+        {
+            let head = format!("+HEAD:{}", refs::REMOTE_HEAD);
+            return self.fetch_refs(repository, &[&all[..], &[&head]].concat(), lock, patience);
+        }
+
         let fetched = self.fetch_refs(repository, &all, lock, patience);
-        let (Err(GitError::FetchFailed { url, detail, .. }), Some(branch)) = (&fetched, wished) else {
+        let (Err(GitError::FetchFailed { url, detail, .. }), Some(branch)) = (&fetched, self.wished(head))
+        else {
             return fetched;
         };
         if !is_object_error(detail) {

@@ -34,7 +34,11 @@ pub enum WorktreeError {
 
 /// A working tree as the only branch of a temporary repository, which is removed when this is dropped.
 #[derive(Debug)]
-pub struct Snapshot(TempDir);
+pub struct Snapshot {
+    directory: TempDir,
+    /// Whether the clone is shallow or partial, so that the commit has no parent.
+    pub lacks_history: bool,
+}
 
 impl Snapshot {
     /// Commits everything below `top` that git does not ignore, on top of its HEAD if it has one.
@@ -44,8 +48,11 @@ impl Snapshot {
     /// # Errors
     /// Files that cannot be read, a failure of git.
     pub fn of(top: &Path) -> Result<Snapshot, WorktreeError> {
-        let snapshot = Snapshot(tempfile::Builder::new().prefix("treekeeper-").tempdir()?);
-        let (bare, index) = (snapshot.repository(), snapshot.0.path().join("index"));
+        let mut snapshot = Snapshot {
+            directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
+            lacks_history: false,
+        };
+        let (bare, index) = (snapshot.repository(), snapshot.directory.path().join("index"));
         let is_clone = top_of_clone(top).is_some();
         let ask = |arguments: &[&str]| run(git(top).arg("rev-parse").args(arguments));
         let format = if is_clone {
@@ -68,8 +75,12 @@ impl Snapshot {
             let place = |name| ask(&["--path-format=absolute", "--git-path", name]);
             fs::write(bare.join("objects/info/alternates"), place("objects")? + "\n")?;
             copy_index(Path::new(&place("index")?), &index)?;
-            // The history of a shallow clone cannot be fetched.
-            if ask(&["--is-shallow-repository"])? == "false" {
+
+            // The history of a shallow or partial clone cannot be fetched.
+            let promisors = r"^(remote\..*\.promisor|extensions\.partialclone)$";
+            snapshot.lacks_history = ask(&["--is-shallow-repository"])? == "true"
+                || run(git(top).args(["config", "--get-regexp", promisors])).is_ok();
+            if !snapshot.lacks_history {
                 parent = ask(&["--verify", "--quiet", "HEAD"]).ok();
             }
         }
@@ -114,17 +125,28 @@ impl Snapshot {
 
     /// Returns the bare repository.
     pub fn repository(&self) -> PathBuf {
-        self.0.path().join("worktree.git")
+        self.directory.path().join("worktree.git")
     }
 
     /// Returns a path for the snapshot's mirror, which is removed with the snapshot.
     pub fn mirror(&self) -> PathBuf {
-        self.0.path().join("mirror.git")
+        self.directory.path().join("mirror.git")
     }
 }
 
-/// Returns the files and directories below `directory` that git ignores, and the files that have a filter.
-pub(super) fn ignored_and_filtered(directory: &Path) -> Result<(Vec<PathBuf>, Vec<PathBuf>), WorktreeError> {
+/// The files below a directory, relative to it, as git sees them.
+#[derive(Default)]
+pub(super) struct WorktreeFiles {
+    /// The files that git tracks or would add; a tracked one may have been deleted.
+    pub added: Vec<PathBuf>,
+    /// The files and directories that git ignores.
+    pub ignored: Vec<PathBuf>,
+    /// The files that have a filter.
+    pub filtered: Vec<PathBuf>,
+}
+
+/// Lists the files below `directory`, which need not be in a clone.
+pub(super) fn list_worktree(directory: &Path) -> Result<WorktreeFiles, WorktreeError> {
     let bare = top_of_clone(directory)
         .is_none()
         .then(tempfile::tempdir)
@@ -150,10 +172,15 @@ pub(super) fn ignored_and_filtered(directory: &Path) -> Result<(Vec<PathBuf>, Ve
     let filtered = filtered.filter(|[_, _, value]| !matches!(*value, b"unspecified" | b"unset"));
     let path = |name: &[u8]| PathBuf::from(OsStr::from_bytes(name));
     let ignored = ignored.split(|byte| *byte == 0).filter(|name| !name.is_empty());
-    Ok((
-        ignored.map(path).collect(),
-        filtered.map(|[name, ..]| path(name)).collect(),
-    ))
+    Ok(WorktreeFiles {
+        added: files
+            .split(|byte| *byte == 0)
+            .filter(|name| !name.is_empty())
+            .map(path)
+            .collect(),
+        ignored: ignored.map(path).collect(),
+        filtered: filtered.map(|[name, ..]| path(name)).collect(),
+    })
 }
 
 /// Copies an index with its modification time, by which git decides which files it must read again.

@@ -55,8 +55,8 @@ pub use new_acls::{restricted, restricted_in};
 pub use options::{Credentials, SessionOptions, TlsFiles};
 pub use playground::{Playground, converge};
 pub use probe::{
-    PersistentWatches, Quota, ServerAnswer, ServerFacts, accepts_request_size, check_ephemerals,
-    newest_write_ms, persistent_watches, quotas, round_trip, servers, supports_multi_read,
+    PROBE_OVERHEAD_BYTES, PersistentWatches, Quota, ServerAnswer, ServerFacts, accepts_request_size,
+    check_ephemerals, newest_write_ms, persistent_watches, quotas, round_trip, servers, supports_multi_read,
 };
 pub use read::{
     ExpectedChildren, child_names, has_lost_children, observe, observe_more, observe_permitted, top_level,

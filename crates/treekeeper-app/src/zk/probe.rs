@@ -21,6 +21,9 @@ const ROOTS_MAX: usize = 1_000;
 /// A data version that no node has.
 const NO_VERSION: i32 = i32::MAX;
 
+/// The most bytes that the request of [`accepts_request_size`] has beside its data.
+pub const PROBE_OVERHEAD_BYTES: usize = 1_024;
+
 /// A server's release and mode, as it reports them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerFacts {

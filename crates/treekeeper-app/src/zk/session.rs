@@ -28,7 +28,7 @@ use crate::progress::{NOTE, Progress};
 pub struct Session {
     pub(super) client: Client,
     pub(super) request_timeout: Duration,
-    pub(super) jute_maxbuffer: usize,
+    pub(crate) jute_maxbuffer: usize,
     /// The configured hosts' znode, and whether it overrides the one that the cluster names.
     pub(super) hosts: (Option<HostsPath>, bool),
     /// As in [`SessionOptions`].

@@ -230,6 +230,7 @@ fn is_blocked(request: &SyncRequest, clearance: &Clearance) -> bool {
         Relation::Forward
     };
     let target = Target {
+        branch: None,
         revision,
         repository: commit('0'),
         meaning: Meaning::new("", Overlay::Merge),

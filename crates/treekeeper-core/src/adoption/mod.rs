@@ -4,6 +4,7 @@
 //! `repository` writes the files that describe them.
 
 mod applications;
+mod existing;
 mod formats;
 mod repository;
 mod root;
@@ -11,9 +12,10 @@ mod survey;
 mod unknown;
 
 pub use applications::System;
+pub use existing::{DirectoryContents, mount_existing};
 pub use formats::{EXCLUDED_MAX, FormatRule};
 pub use repository::{ATTRIBUTES, Repository, repository};
-pub use root::{AdoptedSubtree, Adopter, Form, Secret};
+pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret};
 pub use survey::{Survey, SurveyResult};
 
 use crate::model::ZnodePath;

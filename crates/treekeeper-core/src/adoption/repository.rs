@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::path::Path;
 
 use super::System;
+use super::existing::allows_directory_files;
 use super::root::{AdoptedSubtree, Form};
 use crate::model::{Layout, SharedBytes, printable};
 
@@ -21,6 +23,8 @@ pub struct Repository {
     pub readme: String,
     /// For each subtree, its file or directory; empty if it has no files.
     pub places: Vec<String>,
+    /// The files and directories that must not exist yet.
+    pub created: Vec<String>,
     /// The directories that hold mounted files. None is mounted itself, so each can have a `.gitattributes`.
     pub directories: BTreeSet<&'static str>,
     /// The files of all subtrees, by their paths in the repository.
@@ -30,14 +34,42 @@ pub struct Repository {
 /// Returns the repository of these subtrees.
 pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
     let mut made = Repository::default();
-    let mut taken = BTreeSet::new();
+    // No copy may go into a directory that holds a mounted one.
+    let existing: Vec<&str> = roots
+        .iter()
+        .filter_map(|root| Some(root.existing.as_ref()?.path.as_str()))
+        .collect();
+    let above = existing
+        .iter()
+        .flat_map(|directory| Path::new(directory).ancestors());
+    let mut taken = above
+        .map(|directory| directory.to_string_lossy().to_lowercase())
+        .collect();
+
     for root in roots {
+        if let Some(existing) = &root.existing {
+            for (name, data) in &root.files {
+                let file = format!("{}/{name}", existing.path);
+                made.created.push(file.clone());
+                made.files.push((file, data.clone()));
+            }
+            made.places.push(existing.path.clone());
+            continue;
+        }
         if root.files.is_empty() {
             made.places.push(String::new());
             continue;
         }
-        let place = place(root, &mut taken);
-        made.directories.extend(directory(root));
+        let directory = directory(root).map(|usual| {
+            if existing.contains(&usual) {
+                "adopted"
+            } else {
+                usual
+            }
+        });
+        let place = place(root, directory, &mut taken);
+        made.directories.extend(directory);
+        made.created.push(place.clone());
         made.files
             .extend(root.files.iter().map(|(name, data)| match name.as_str() {
                 "" => (place.clone(), data.clone()),
@@ -59,7 +91,7 @@ fn directory(root: &AdoptedSubtree) -> Option<&'static str> {
 }
 
 /// Returns a repository path that no other subtree has, even on a case-insensitive file system.
-fn place(root: &AdoptedSubtree, taken: &mut BTreeSet<String>) -> String {
+fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<String>) -> String {
     let plain = |(at, character): (usize, char)| match character {
         '.' if at > 0 => character,
         _ if character.is_ascii_alphanumeric() || "_-,".contains(character) => character,
@@ -78,7 +110,7 @@ fn place(root: &AdoptedSubtree, taken: &mut BTreeSet<String>) -> String {
         .enumerate()
         .map(plain)
         .collect();
-    let above = directory(root)
+    let above = directory
         .map(|directory| format!("{directory}/"))
         .unwrap_or_default();
     let ending = match root.form {
@@ -116,6 +148,7 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
                 quoted(layout.into_str()),
             );
             let _ = write!(text, "\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n");
+            text += &mount_options(root);
         }
     }
     let mut ignore = String::new();
@@ -160,6 +193,25 @@ fn readme(roots: &[AdoptedSubtree], places: &[String]) -> String {
     for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
         // An indented block shows any name as text.
         let _ = writeln!(text, "    {place} -> {}", printable(root.path.as_str()));
+    }
+    text
+}
+
+/// Returns the optional keys of a subtree's mount.
+fn mount_options(root: &AdoptedSubtree) -> String {
+    let mut text = String::new();
+    let directory_files = match &root.existing {
+        Some(existing) => existing.directory_files,
+        None => allows_directory_files(root.files.iter().map(|(name, _)| name)),
+    };
+    if directory_files {
+        text += "directory_files = true\n";
+    }
+    if let Some(existing) = &root.existing
+        && !existing.ignore.is_empty()
+    {
+        let patterns: Vec<String> = existing.ignore.iter().map(|pattern| quoted(pattern)).collect();
+        text += &format!("ignore = [{}]\n", patterns.join(", "));
     }
     text
 }

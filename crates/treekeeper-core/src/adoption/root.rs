@@ -41,6 +41,8 @@ pub struct AdoptedSubtree {
     pub validate: Vec<FormatRule>,
     /// The znodes that no rule checks, because they do not parse.
     pub unvalidated: Vec<Skipped>,
+    /// The directory that already holds the subtree; `files` are then only those that it lacks.
+    pub existing: Option<ExistingDirectory>,
 }
 
 /// A znode that contains a secret.
@@ -50,6 +52,16 @@ pub struct Secret {
     /// The number of the first line with a secret, and that line up to its mask; `None` if the znode's name marks it as
     /// secret.
     pub line: Option<(usize, String)>,
+}
+
+/// A directory of the repository that is mounted where it is.
+#[derive(Clone, Debug)]
+pub struct ExistingDirectory {
+    pub path: String,
+    /// Its hidden files that are not live; Solr's `upconfig` skips them.
+    pub ignore: Vec<String>,
+    /// Whether the mount can set `directory_files`.
+    pub directory_files: bool,
 }
 
 /// The converter of subtrees into files.
@@ -148,6 +160,7 @@ impl AdoptedSubtree {
             secrets: Vec::new(),
             validate: Vec::new(),
             unvalidated: Vec::new(),
+            existing: None,
         }
     }
 
@@ -198,7 +211,10 @@ impl AdoptedSubtree {
                     .push(Skipped::new(&path, "its ACL does not allow reading it"));
             } else if (adopter.is_decrypted)(&path) {
                 self.ignored.push(Skipped::new(&path, DECRYPTED));
-            } else if !node.data.is_empty() && is_secret() {
+            } else if !node.data.is_empty()
+                && is_secret()
+                && !names.not_secret.iter().any(|listed| listed == path.as_str())
+            {
                 let line = first_secret(&path, &node.data, names);
                 self.secrets.push(Secret { path, line });
             } else if let Some(count) = unknown::rewrites(tree, id).filter(|_| is_unknown) {

@@ -91,13 +91,24 @@ pub(super) async fn admit<S: Service>(
 impl<S: Service> Admitting<'_, S> {
     /// Decides again after each write, until none is left. Each kind of write is performed once.
     async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
+        // A rollback must also work without the history.
+        let history = match self.request.intent {
+            Intent::Rollback => run.link.session().history().await.unwrap_or_default(),
+            Intent::Deploy | Intent::Repair => Vec::new(),
+        };
+
         let mut evidence = self.read(run.link.session()).await?;
         let mut performed = Vec::new();
         loop {
             let decision = admission::decide(self.request, self.trigger, &evidence);
             let mut writes = decision.writes.into_iter();
             let Some(write) = writes.find(|write| !performed.contains(&discriminant(write))) else {
-                return decision.clearance;
+                let mut clearance = decision.clearance?;
+                clearance.gates.history = history
+                    .into_iter()
+                    .filter_map(|record| record.entry.ok())
+                    .collect();
+                return Ok(clearance);
             };
 
             performed.push(discriminant(&write));

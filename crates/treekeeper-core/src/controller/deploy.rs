@@ -12,11 +12,12 @@ use super::turn;
 use super::watch::Watch;
 use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::code::Code;
-use crate::model::{Intent, Revision};
+use crate::model::{Intent, Revision, history};
 use crate::operation::{Mode, Outcome, Receipt};
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Wait};
 use crate::report::ending::Ending;
 use crate::report::problem::Problem;
+use crate::report::remedies;
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
 ///
@@ -35,7 +36,11 @@ pub async fn sync<S: Service>(
     let Admitted { clearance, facts } = Box::pin(admit(service, request, trigger, run)).await?;
     let task = Task::Sync(request, &clearance);
     if request.intent == Intent::Rollback {
-        return Ok(Box::pin(roll_back(service, task, run)).await);
+        let mut receipt = Box::pin(roll_back(service, task, run)).await;
+        receipt
+            .warnings
+            .extend(idle_rollback_warning(&receipt, &clearance.gates.history));
+        return Ok(receipt);
     }
 
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
@@ -94,6 +99,21 @@ async fn roll_back<S: Service>(service: &S, task: Task<'_>, run: &mut Run<'_, S>
         .and_then(|commit| verdicts.failure_warning(commit));
     receipt.warnings.extend(warning);
     receipt
+}
+
+/// Warns if a rollback to another commit changes no znode, and names the rollback that would.
+fn idle_rollback_warning(receipt: &Receipt, entries: &[history::Entry]) -> Option<String> {
+    let target = receipt.revision.as_ref()?;
+    let is_deployed = entries
+        .last()
+        .is_some_and(|entry| entry.commit == target.as_str());
+    if is_deployed || !receipt.plan.as_ref()?.is_empty() {
+        return None;
+    }
+    Some(remedies::idle_rollback(
+        target,
+        history::last_change(entries, target.as_str()),
+    ))
 }
 
 /// Records whether the files of a stage's commit have errors for this cluster, which fails the commit in the stage.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use treekeeper_core::code::Code;
 use treekeeper_core::document::Format;
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
-use treekeeper_core::gate::{Absence, Blocker, MissingHost, Relation};
+use treekeeper_core::gate::{Absence, Blocker, BranchChoice, MissingHost, Relation, TargetBranch};
 use treekeeper_core::layer::validation::{Checks, Rule, Sources, wildcard_warning};
 use treekeeper_core::layer::{LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge};
 use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
@@ -256,6 +256,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::OtherMeaning { .. } => "other-meaning",
         Blocker::Protected { .. } => "protected",
         Blocker::NoFiles { .. } => "no-files",
+        Blocker::OtherBranch { .. } => "other-branch",
         Blocker::ConfigsetInUse(_) => "configset-in-use",
         Blocker::OtherCluster(_) => "other-cluster",
         Blocker::Drift(_) => "drift",
@@ -362,7 +363,11 @@ fn every_refusal_is_explained_in_its_own_words() {
             recorded: Meaning::new("production", Overlay::Merge),
             ours: Meaning::new("staging", Overlay::Merge),
         },
-        Blocker::NoFiles { roots: 2 },
+        Blocker::NoFiles {
+            roots: 2,
+            moved_to: vec!["zookeeper".into()],
+        },
+        other_branch(),
         Blocker::Protected {
             path: "/roles/web".to_owned(),
             more: 3,
@@ -509,4 +514,14 @@ fn withheld(why: &str, has_failed: bool) -> Blocker {
             LiftBlocker::Promotion(None)
         },
     })
+}
+
+fn other_branch() -> Blocker {
+    Blocker::OtherBranch {
+        recorded: "prod".into(),
+        ours: TargetBranch {
+            name: "main".into(),
+            choice: BranchChoice::Default,
+        },
+    }
 }

@@ -41,7 +41,9 @@ pub use values::version::{ClusterVersion, DataVersion, Revision, Zxid, short_ver
 pub use znodes::encrypted::{Encrypted, Plaintext, SecretPaths};
 pub use znodes::live::{LiveNode, LiveTree};
 pub use znodes::mount::RUN_TIME_ROOTS;
-pub use znodes::mount::{FilePattern, Layout, Mount, NODE_DATA_FILE, Separator, run_time_root};
+pub use znodes::mount::{
+    FilePattern, KEEP_FILE, Layout, Mount, NODE_DATA_FILE, SOLR_DATA_FILE, Separator, run_time_root,
+};
 pub use znodes::ownership::{Ownership, OwnershipCursor, OwnershipRule, RuleSource, Share};
 pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
 pub use znodes::subtrees::Subtrees;

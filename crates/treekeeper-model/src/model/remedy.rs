@@ -54,8 +54,10 @@ pub enum LiftBlocker {
     Takeover,
     /// A rollback has pinned the cluster.
     Pin,
-    /// A commit without tree files that would prune everything.
-    NoFiles,
+    /// A commit that defines nothing, and the directory to which its files have moved.
+    NoFiles(Option<String>),
+    /// The repository's HEAD names the branch `ours`, and not the recorded one, which is `None` if it is gone.
+    OtherBranch { recorded: Option<String>, ours: String },
     /// A protection from deletion, and its source.
     Protection(ProtectedBy),
     /// Another cluster, which begins at this znode.

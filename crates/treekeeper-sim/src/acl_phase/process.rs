@@ -149,6 +149,7 @@ impl<'a> Process<'a> {
         Some(match request {
             Request::ReadCluster(depth) => Answer::Cluster(self.run(&mut ReadCluster::new(depth))?),
             Request::Fetch { .. } => Answer::Fetched {
+                branch: None,
                 revision: Revision::parse(&revision(number))?,
                 repository: Revision::parse(&revision(0))?,
             },

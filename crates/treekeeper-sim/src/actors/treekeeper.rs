@@ -192,6 +192,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::BreaksIndex(_)
             | Blocker::OtherCluster(_)
             | Blocker::NoFiles { .. }
+            | Blocker::OtherBranch { .. }
             | Blocker::Drift(_)
             | Blocker::Conflict(_)
             | Blocker::NoBackup { .. }

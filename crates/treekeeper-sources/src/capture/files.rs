@@ -3,7 +3,7 @@
 use super::editor::{Editor, ReadDeployed, Reason, alone};
 use super::working_copy::below;
 use crate::layer::{DeclaredMount, export_files};
-use crate::model::file_path;
+use crate::model::{KEEP_FILE, file_path};
 use crate::model::{Mount, NODE_DATA_FILE, SharedBytes, ZnodePath};
 
 impl Editor<'_> {
@@ -38,7 +38,9 @@ impl Editor<'_> {
             inside.any(|path| !path.is_empty())
         };
         if is_directory(&name) {
-            name = file_path::below(&name, NODE_DATA_FILE);
+            name = self
+                .file_with_data(declared, path)
+                .unwrap_or_else(|| file_path::below(&name, NODE_DATA_FILE));
         } else if declared.skips(mount.path_of(path).unwrap_or_default()) {
             return Err(Reason::because("its mount ignores files with this name"));
         }
@@ -72,13 +74,21 @@ impl Editor<'_> {
             .iter()
             .rev()
             .filter_map(|it| Some((*it, self.file_with_data(it, path)?)));
-        let files: Vec<(&DeclaredMount, String)> = files.collect();
+        let mut files: Vec<(&DeclaredMount, String)> = files.collect();
         for (number, (_, file)) in files.iter().enumerate() {
             self.write(file, None);
             if number > 0 {
                 self.check_hidden(read_deployed)?;
             }
         }
+        for declared in layers.iter().filter(|declared| declared.mount.directory_files) {
+            let marker = file_path::below(&place(&declared.mount, path), KEEP_FILE);
+            if self.files.contains_key(&marker) {
+                self.write(&marker, None);
+                files.push((declared, marker));
+            }
+        }
+
         // Git keeps no empty directory: a file must stand for a parent that stays, and no layer may be without files.
         let parent = path.parent().unwrap_or_else(ZnodePath::root);
         for (declared, _) in files {
@@ -102,13 +112,13 @@ impl Editor<'_> {
     fn file_with_data(&self, declared: &DeclaredMount, path: &ZnodePath) -> Option<String> {
         let name = place(&declared.mount, path);
         let is_skipped = declared.skips(declared.mount.path_of(path)?);
-        let names = [
-            Some(file_path::below(&name, NODE_DATA_FILE)),
-            (!is_skipped).then_some(name),
-        ];
-        names
-            .into_iter()
-            .flatten()
+        let inside = declared
+            .mount
+            .data_files()
+            .iter()
+            .map(|file| file_path::below(&name, file));
+        inside
+            .chain((!is_skipped).then(|| name.clone()))
             .find(|name| self.files.contains_key(name))
     }
 

@@ -7,7 +7,9 @@ use super::editor::Editor;
 use super::working_copy::{source, values};
 use crate::layer::Rules;
 use crate::model::secret::{SecretNames, has_secrets, secrets_in};
-use crate::model::{Layout, NODE_DATA_FILE, Properties, SharedBytes, ZnodePath, encode, file_path};
+use crate::model::{
+    Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
+};
 use crate::treefile::{self, FileProperty, FileValues, SourceFile};
 
 /// Returns which of a tree file and the files that its values name hold secrets; its nodes are below `above`.
@@ -66,7 +68,9 @@ pub fn files_with_secrets(
 
 /// Returns whether a file of a mount with layout `files` at `at` holds secrets; these names look secret, too.
 pub fn is_secret_file(at: &ZnodePath, file: &str, data: &[u8], names: &SecretNames) -> bool {
-    let parts = file.split('/').filter(|it| !matches!(*it, "" | NODE_DATA_FILE));
+    let parts = file
+        .split('/')
+        .filter(|it| !matches!(*it, "" | NODE_DATA_FILE | SOLR_DATA_FILE));
     has_secrets(&parts.fold(at.clone(), |path, it| path.join(it)), data, names)
 }
 
@@ -92,6 +96,9 @@ pub(super) fn of_edited(
         let mount = &declared.mount;
         for (name, data) in super::working_copy::below(edited, &mount.from) {
             let Some(data) = data else { continue };
+            let Some(name) = &mount.without_subdirectory(name) else {
+                continue;
+            };
             let is_secret = match mount.layout {
                 Layout::Files => is_secret_file(&mount.at, name, data, names),
                 // The text also has the documents of other profiles.

@@ -66,7 +66,11 @@ impl WorkingCopy {
             });
             let chosen = layer::select(declared, &listed.collect::<Vec<_>>(), limits)?;
             let file = |place: usize| MountedFile {
-                path: all[place].0.to_owned(),
+                path: declared
+                    .mount
+                    .without_subdirectory(all[place].0)
+                    .unwrap_or_default()
+                    .into_owned(),
                 data: all[place].2.clone(),
             };
             Ok((declared.clone(), chosen.into_iter().map(file).collect()))

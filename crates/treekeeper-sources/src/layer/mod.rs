@@ -34,8 +34,10 @@ pub use encrypted_files::{Destination, EncryptedFiles};
 pub use ignored::ignored_znodes;
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;
+pub use mounts::strays::is_directory_file;
 pub use mounts::{
     DeclaredMount, ExportedFiles, Kind, MountEntry, MountedFile, export_files, mount, refused, select,
+    unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 pub use vault::{Decrypt, Vault};

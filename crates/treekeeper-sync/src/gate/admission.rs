@@ -6,7 +6,7 @@ use super::{Relation, Target};
 use crate::model::backup::OriginalZnode;
 use crate::model::cluster::ClusterReading;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Intent, Revision};
+use crate::model::{ClusterVersion, Intent, Revision, history};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +34,8 @@ pub struct Admission {
     pub closed: Option<(String, LiftBlocker)>,
     /// For a preview: the author, the time and the reason of a stored stop that the sync would apply first.
     pub stored_stop: Option<String>,
+    /// For a rollback: the readable entries of the history, oldest first.
+    pub history: Vec<history::Entry>,
 }
 
 /// A commit that may not be deployed now.

@@ -1,11 +1,11 @@
 //! The reasons why a sync may not continue, with their wording, codes and remedies.
 
-use super::{Absence, Conflicts, Relation, Withheld};
+use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
 use crate::code::Code;
 use crate::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
 use crate::model::protect::Protection;
 use crate::model::remedy::{LiftBlocker, Remedy};
-use crate::model::{ClusterVersion, Revision, ZnodePath, printable};
+use crate::model::{ClusterVersion, Revision, ZnodePath, listed, printable};
 use crate::plan::acls::AclFault;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
 use crate::solr::{BrokenConfigset, SchemaFinding};
@@ -88,13 +88,16 @@ pub enum Blocker {
         /// The configured node.
         ours: HostsPath,
     },
-    /// The commit has no tree files at all, and the roots of earlier ones would be pruned.
-    #[error("the commit has no tree files, so pruning would delete everything that earlier commits \
-         defined: {roots} top-level znode{}", if *roots == 1 { "" } else { "s" })]
+    /// The commit defines nothing, although earlier commits did.
+    #[error("the commit has no tree files and no mounts, but earlier commits defined {roots} subtree{}{}", if *roots == 1 { "" } else { "s" }, moved(moved_to))]
     NoFiles {
-        /// How many top-level znodes earlier commits defined.
         roots: usize,
+        /// The other directories of the commit that have such files.
+        moved_to: Vec<String>,
     },
+    /// No branch was given, and the repository's default is not the cluster's branch.
+    #[error("this cluster follows branch {}, but the repository's HEAD is branch {}", printable(recorded), printable(&ours.name))]
+    OtherBranch { recorded: String, ours: TargetBranch },
     /// The plan deletes protected znodes.
     #[error(
         "the plan deletes {}{}, protected by {} {}",
@@ -233,6 +236,7 @@ impl Blocker {
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
             Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
             Blocker::NoFiles { .. } => Code::NO_FILES,
+            Blocker::OtherBranch { .. } => Code::OTHER_BRANCH,
         }
     }
 
@@ -283,7 +287,14 @@ impl Blocker {
                 LiftBlocker::UncheckedIndex(ZnodePath::spelled(&finding.configset))
             }
             Blocker::BreaksIndex(finding) => LiftBlocker::Reindex(ZnodePath::spelled(&finding.configset)),
-            Blocker::NoFiles { .. } => LiftBlocker::NoFiles,
+            Blocker::NoFiles { moved_to, .. } => LiftBlocker::NoFiles(match moved_to.as_slice() {
+                [only] => Some(only.clone()),
+                _ => None,
+            }),
+            Blocker::OtherBranch { recorded, ours } => LiftBlocker::OtherBranch {
+                recorded: (ours.choice != BranchChoice::Successor).then(|| recorded.clone()),
+                ours: ours.name.clone(),
+            },
             Blocker::OtherCluster(nested) => LiftBlocker::OtherCluster(nested.root.clone()),
             Blocker::Protected { protection, .. } => LiftBlocker::Protection(protection.protected_by),
             Blocker::TooManyDeletes(over) => LiftBlocker::DeleteBudget(over.allowance),
@@ -296,5 +307,12 @@ impl Blocker {
             Blocker::Withheld(withheld) => withheld.lift.clone(),
         }
         .into()
+    }
+}
+
+fn moved(directories: &[String]) -> String {
+    match directories {
+        [] => String::new(),
+        _ => format!("; the files are now in {}", printable(&listed(directories, 5))),
     }
 }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::{Denial, Failure, LockHeld, Store, Survey};
-use crate::gate::{Blocker, Relation};
+use crate::gate::{Blocker, Relation, TargetBranch};
 use crate::layer::validation::ValidationSummary;
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
@@ -26,6 +26,8 @@ pub enum Answer {
         revision: Revision,
         /// The repository's root commit.
         repository: Revision,
+        /// `None` if the commit was named.
+        branch: Option<TargetBranch>,
     },
     /// Answers `Relate`.
     Relation(Relation),

@@ -5,9 +5,9 @@ use std::mem::take;
 
 use super::{Operation, OperationStep, Request};
 use crate::gate::Blocker;
-use crate::model::{Intent, LiveTree};
-use crate::plan::Plan;
-use crate::solr::{Baseline, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes};
+use crate::model::{Intent, LiveTree, ZnodePath};
+use crate::plan::{Change, Plan};
+use crate::solr::{Baseline, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes, layout};
 
 /// A plan that waits for Solr's collections, and the result of checking them.
 #[derive(Debug, Default)]
@@ -20,6 +20,42 @@ pub(super) struct ConfigsetState {
 }
 
 impl Operation {
+    /// Leaves the files that Solr's APIs wrote in mounted configsets. They are not drift.
+    pub(super) fn keep_api_files(&self, plan: &mut Plan) {
+        let Some(desired) = &self.files.desired else {
+            return;
+        };
+        let commits: Vec<_> = self
+            .cluster
+            .current()
+            .into_iter()
+            .chain(self.interrupted_commits())
+            .collect();
+        let was_defined = |path: &ZnodePath| {
+            commits
+                .iter()
+                .filter_map(|commit| self.tree_of(commit))
+                .any(|old| old.tree.find(path).is_some())
+        };
+
+        let (_, _, deletes) = plan.parts();
+        let kept: BTreeSet<ZnodePath> = deletes
+            .iter()
+            .map(Change::path)
+            .filter(|path| {
+                layout::is_api_file(desired, path)
+                    && !was_defined(path)
+                    && !self.options.overwrite.contains(path)
+            })
+            .cloned()
+            .collect();
+        if !kept.is_empty() {
+            plan.keep_drift(|path| kept.contains(path));
+            plan.discount_kept_drift(desired);
+            plan.kept_drift.clear();
+        }
+    }
+
     /// Reads the collections if the plan changes a configset, and then continues with the ACLs.
     pub(super) fn check_configsets(&mut self, plan: Plan, live: Box<LiveTree>) -> Request {
         self.configsets = ConfigsetState::default();

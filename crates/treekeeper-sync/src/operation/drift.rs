@@ -47,6 +47,9 @@ impl Operation {
             return;
         }
         let (desired, earlier) = (&self.planned_tree(desired), self.earlier_trees());
+        if options.lacks_history && earlier.is_empty() && self.cluster.deployed().is_some() {
+            return;
+        }
         let commits = DriftCheck {
             new: desired,
             earlier: &earlier,
@@ -87,6 +90,9 @@ impl Operation {
     /// Warns if drift cannot be told from the commit's changes, so that `on_drift` and pauses have no effect, or if the
     /// pauses are unknown.
     pub(super) fn warn_of_unknown_drift(&mut self, plan: &Plan) {
+        if self.options.lacks_history {
+            return;
+        }
         let (mode, held) = (self.on_drift(), &self.options.held);
         let Some(deployed) = self.cluster.deployed() else {
             return;

@@ -108,7 +108,7 @@ impl Operation {
             Some(Relation::Diverged) => self.options.policy.intent != Intent::Rollback,
             Some(Relation::Unknown) => true,
         };
-        is_lost || self.is_other_meaning()
+        is_lost || (self.is_other_meaning() && self.moved_from().is_none())
     }
 
     /// Returns the protections for the plan, once the deployed commit's tree is known.
@@ -234,11 +234,7 @@ impl Operation {
     /// Requests an earlier commit.
     pub(super) fn read_earlier(&mut self, revision: Revision, next: Next) -> Request {
         self.earlier.asked = Some((revision.clone(), next));
-        let request = Request::ReadFiles {
-            revision,
-            rules: Arc::new(self.options.rules.clone()),
-            prefetch: Scope::default(),
-        };
+        let request = self.files_request(revision, Scope::default());
         self.ask(OperationStep::ReadingEarlier, request)
     }
 

@@ -160,7 +160,15 @@ impl Operation {
             .as_ref()
             .and_then(|it| Some((it.not_saved, it.reason.as_ref()?)));
         let unsaved = unsaved.filter(|(_, why)| why.is_failure());
+        let path = matches!(self.goal, Goal::Sync).then(|| self.target_meaning().path);
+        let recorded = self
+            .cluster
+            .state
+            .state()
+            .and_then(|state| Some(state.meaning.as_ref()?.path.clone()));
         Entry {
+            from_path: recorded.filter(|recorded| path.as_ref().is_some_and(|path| path != recorded)),
+            path,
             schema: HISTORY_SCHEMA,
             commit: commit.map(|it| it.as_str().to_owned()).unwrap_or_default(),
             from: from.map(|version| version.to_string()),

@@ -13,6 +13,8 @@ pub struct KnownCommits {
     pub deployed: Option<Revision>,
     /// A deployed commit, and the root commit of its history, which identifies the repository.
     pub root: Option<(Revision, Revision)>,
+    /// The branch that the cluster follows.
+    pub branch: Option<String>,
 }
 
 impl KnownCommits {
@@ -23,6 +25,7 @@ impl KnownCommits {
         let root = state.and_then(|state| Some((state.commit.clone()?, state.repository.clone()?)));
         KnownCommits {
             deployed: cluster.deployed(),
+            branch: cluster.state.state().and_then(|state| state.branch.clone()),
             root,
         }
     }

@@ -128,6 +128,7 @@ impl Operation {
             .iter()
             .flat_map(|it| self.uncompared(it))
             .collect();
+        self.keep_api_files(&mut plan);
         self.settle_drift(&mut plan, &live);
         self.put_back_adopted(&mut plan, &live);
         self.receipt.repository_on_drift = self.repository_on_drift();

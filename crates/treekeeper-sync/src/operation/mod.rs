@@ -41,6 +41,7 @@ mod saved;
 mod saving;
 mod scope;
 mod server_check;
+mod source;
 mod stale;
 mod store;
 mod sync;
@@ -106,6 +107,8 @@ pub enum Request {
     ReadFiles {
         revision: Revision,
         /// The rules that turn the files into a tree, for a shell that evaluates them as they arrive.
+        /// The directory of the files, if it is not the configured one.
+        path: Option<String>,
         rules: Arc<Rules>,
         /// The znodes that will most likely be read next and may be prefetched; empty if the lock is taken first.
         prefetch: Scope,
@@ -254,6 +257,10 @@ struct EventLog {
 #[derive(Debug, Default)]
 struct Resolved {
     target: Option<Target>,
+    /// The directory of the commit's files, if they have moved since.
+    former_path: Option<String>,
+    /// Whether the commit is deployed already, and only its branch is recorded.
+    only_changes_branch: bool,
     fetched_again: bool,
     fetched_in_lock: bool,
     /// The relation to the deployed commit, while git relates the target to the commit that was seen.
@@ -362,9 +369,14 @@ impl Operation {
                 self.ask(OperationStep::Reading, Request::ReadCluster(Depth::Versions))
             }
             (OperationStep::Reading, Answer::Cluster(cluster)) => self.begin(cluster, now),
-            (OperationStep::Fetching, Answer::Fetched { revision, repository }) => {
-                self.fetched(revision, repository)
-            }
+            (
+                OperationStep::Fetching,
+                Answer::Fetched {
+                    revision,
+                    repository,
+                    branch,
+                },
+            ) => self.fetched(revision, repository, branch),
             (OperationStep::Relating, Answer::Relation(relation)) => self.related(relation),
             (OperationStep::ReadingFiles, answer @ (Answer::Files { .. } | Answer::Desired { .. })) => {
                 self.take_files(answer)
@@ -458,6 +470,11 @@ impl Operation {
     }
 
     fn finish(&mut self) -> Request {
+        if self.commit.only_changes_branch && matches!(self.receipt.outcome, Outcome::Applied) {
+            self.receipt.outcome = Outcome::InSync;
+            self.plan = None;
+        }
+
         self.report_unsaved();
         let findings = self
             .receipt

@@ -50,6 +50,8 @@ pub struct SyncOptions {
     pub rules: Rules,
     /// Whether an earlier command on this machine saw a state: if there is none now, it was removed.
     pub was_synced: bool,
+    /// Whether the commit is a working tree of a shallow or partial clone, and has no ancestors here.
+    pub lacks_history: bool,
     pub admission: Admission,
 }
 

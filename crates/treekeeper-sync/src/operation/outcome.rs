@@ -163,6 +163,10 @@ pub struct Receipt {
     pub is_rollback: bool,
     /// The commit, once it was resolved.
     pub revision: Option<Revision>,
+    /// The commit's branch, unless the commit was named.
+    pub branch: Option<String>,
+    /// The commit's tree files, and its mounted files and directories.
+    pub sources: Arc<[String]>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.

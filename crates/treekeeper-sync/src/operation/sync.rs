@@ -12,7 +12,7 @@ use super::{
     Absent, CommitChoice, Depth, Event, Failure, Goal, LockHeld, Mode, Operation, OperationStep, Outcome,
     Request, Scope, Timestamp,
 };
-use crate::gate::{self, Blocker, Relation, Target};
+use crate::gate::{self, Blocker, Relation, Target, TargetBranch};
 use crate::layer;
 use crate::model::cluster::{
     ClusterReading, ClusterState, INITIAL_VERSION, KeptGrants, LockStyle, ROOTS_PATH,
@@ -85,8 +85,24 @@ impl Operation {
     }
 
     /// Compares the fetched commit with the deployed commit.
-    pub(super) fn fetched(&mut self, revision: Revision, repository: Revision) -> Request {
+    pub(super) fn fetched(
+        &mut self,
+        revision: Revision,
+        mut repository: Revision,
+        branch: Option<TargetBranch>,
+    ) -> Request {
+        if self.options.lacks_history
+            && let Some(recorded) = self
+                .cluster
+                .state
+                .state()
+                .and_then(|state| state.repository.clone())
+        {
+            repository = recorded;
+        }
+
         self.receipt.revision = Some(revision.clone());
+        self.receipt.branch = branch.as_ref().map(|branch| branch.name.clone());
         // Digests computed earlier may belong to another commit.
         (self.files.digest, self.files.reencrypts) = (None, None);
         self.commit.target = Some(Target {
@@ -94,13 +110,21 @@ impl Operation {
             repository,
             meaning: self.options.meaning(),
             relation: None,
+            branch,
         });
+        self.commit.former_path = self.former_path();
+
         if let Some(request) = self.refuse_other_repository() {
             return request;
         }
         let Some(deployed) = self.cluster.deployed() else {
             return self.compare();
         };
+        if self.options.lacks_history {
+            self.receipt.warn_once(format!("this clone is shallow or partial, so the files were not checked against the history of the deployed \
+                 commit {deployed:.12}, and drift can appear as changes; check out with `fetch-depth: 0` and no filter"));
+            return self.compare();
+        }
         if deployed == revision {
             self.set_relation(Relation::Same, deployed);
             return self.compare();
@@ -191,20 +215,12 @@ impl Operation {
             self.output.events.push(Event::VcsVersion(revision.clone()));
             self.output.events.push(Event::ZkVersion(version.clone()));
         }
-        if self.options.mode != Mode::Plan && self.is_already_deployed() {
+        if self.options.mode != Mode::Plan && self.is_already_deployed() && !self.changes_branch() {
             self.receipt.stays_at = self.stays_at();
             return self.end(Outcome::InSync);
         }
-        let rules = Arc::new(self.options.rules.clone());
-        let prefetch = self.prefetch_scope();
-        self.ask(
-            OperationStep::ReadingFiles,
-            Request::ReadFiles {
-                revision,
-                rules,
-                prefetch,
-            },
-        )
+        let request = self.files_request(revision, self.prefetch_scope());
+        self.ask(OperationStep::ReadingFiles, request)
     }
 
     /// Returns whether a sync ends without reading the files and the tree, since the version is equal.
@@ -240,6 +256,7 @@ impl Operation {
 
     /// Handles the desired tree of valid files.
     pub(super) fn files_read(&mut self, names: Arc<[String]>, desired: DesiredTree) -> Request {
+        self.receipt.sources = Arc::clone(&names);
         self.files.names = names;
         self.receipt.roots = Arc::clone(&desired.roots);
         if self.options.mode == Mode::Apply || self.options.bump == Bump::Tree {
@@ -297,13 +314,9 @@ impl Operation {
     fn refuse_when_blocked(&mut self) -> Option<Request> {
         self.grant_again();
         let mut blockers = self.judge();
-        if self.options.policy.grants.prune_roots
-            && self.files.names.is_empty()
-            && let roots @ 1.. = self.possible_orphans().len()
-        {
-            blockers.push(Blocker::NoFiles { roots });
-        }
-        if self.stays_at().is_some() && !self.compares_at_equal_version() {
+        blockers.extend(self.lost_files());
+        let keeps_version = self.stays_at().is_some() || (self.changes_branch() && self.is_finished());
+        if keeps_version && !self.compares_at_equal_version() {
             // The version does not change, so unconverged hosts do not block the sync.
             blockers.retain(|blocker| !blocker.is_of_hosts());
         }
@@ -312,7 +325,7 @@ impl Operation {
         }
         if self.options.mode == Mode::Plan {
             // A sync at an equal version runs none of these gates.
-            if !self.is_already_deployed() {
+            if !self.is_already_deployed() || self.changes_branch() {
                 self.receipt.blockers.extend(blockers);
             }
             return None;
@@ -427,7 +440,7 @@ impl Operation {
         }
         let revision = self.target().revision.clone();
         self.receipt.stays_at = self.stays_at();
-        let needs_no_note = self.receipt.stays_at.is_none() || self.is_noted();
+        let needs_no_note = (self.receipt.stays_at.is_none() || self.is_noted()) && !self.changes_branch();
         if self.is_finished() && needs_no_note && !self.compares_at_equal_version() {
             return self.end(Outcome::InSync);
         }
@@ -478,6 +491,7 @@ impl Operation {
     }
 
     fn locked_gates(&mut self) -> Request {
+        self.commit.only_changes_branch = self.only_notes() && self.stays_at().is_none();
         match self.refuse_when_blocked() {
             Some(request) => request,
             None if self.only_notes() => self.planned(Arc::new(Plan::default()), None, self.clock.now),

@@ -141,6 +141,7 @@ impl World {
             Request::ReadCluster(_) | Request::Reopen => Answer::Cluster(self.read()),
             Request::Survey(_) | Request::ReadAcls(_) => unreachable!("without rules, no ACL is read"),
             Request::Fetch { .. } => Answer::Fetched {
+                branch: None,
                 revision: revision(NEW),
                 repository: revision(ROOT),
             },

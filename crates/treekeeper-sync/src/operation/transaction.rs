@@ -268,7 +268,7 @@ impl Operation {
         state.orphans = kept.chain(spared).chain(self.kept_by_overlays(read)).collect();
         state.roots = self.managed_roots(read);
         state.repository = Some(self.target().repository.clone());
-        state.meaning = Some(self.target().meaning.clone());
+        self.note_source(&mut state);
         state.generation = state.generation.saturating_add(1);
         state.phase = Phase::Clean;
         state.commit = Some(revision.clone());
@@ -337,7 +337,7 @@ impl Operation {
         state.lock = self.options.policy.lock;
         state.hosts = self.cluster.hosts_path.clone();
         state.repository = Some(self.target().repository.clone());
-        state.meaning = Some(self.target().meaning.clone());
+        self.note_source(&mut state);
         // The new commit's roots are managed from now on: a later commit must recognize them as orphans.
         let newer = self.managed_roots(read);
         let older = state.roots.difference(&newer).cloned().collect::<Vec<_>>();

@@ -139,7 +139,7 @@ impl Operation {
     /// Returns whether the sync only has to record the commit, without reading the tree.
     pub(super) fn only_notes(&self) -> bool {
         self.options.mode != Mode::Plan
-            && self.stays_at().is_some()
+            && (self.stays_at().is_some() || self.changes_branch())
             && self.is_finished()
             && !self.compares_at_equal_version()
     }
@@ -166,7 +166,7 @@ impl Operation {
     /// Returns the transaction that notes the commit; the recorded deployment is left as it is.
     pub(super) fn note(&self, hosts: &HostsNode, read: &ClusterState, version: DataVersion) -> Commitment {
         let mut state = read.clone();
-        state.meaning = Some(self.target().meaning.clone());
+        self.note_source(&mut state);
         state.see(&self.target().revision);
         state.protected = self.protected_from_now_on();
         state.ignores |= self.files.desired.iter().any(|it| it.ownership.has_ignores());

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Change, Plan, added};
-use crate::model::{DesiredNode, DesiredTree, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode};
+use crate::model::{
+    DesiredNode, DesiredTree, KEEP_FILE, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode,
+};
 
 /// A new commit, and the commits that wrote the live tree: the deployed commit, and commits whose syncs were
 /// interrupted.
@@ -27,6 +29,12 @@ enum SpecifiedState<'a> {
 fn specified_state<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> SpecifiedState<'a> {
     let (data, share) = (data(tree, path), tree.ownership.share(path));
     match (data, share) {
+        (None, Some(Share::MountIgnore))
+            if kept_directory(tree, path)
+                .is_some_and(|directory| specified_state(tree, &directory) == SpecifiedState::Absent) =>
+        {
+            SpecifiedState::Absent
+        }
         (_, Some(Share::Ignore | Share::CreateOnly)) | (None, Some(Share::MountIgnore)) => {
             SpecifiedState::Nothing
         }
@@ -93,7 +101,8 @@ impl DriftCheck<'_> {
     /// Returns whether a change deletes a znode that the new commit trims and no earlier commit defined, as in a new
     /// mount.
     pub fn is_extra(&self, change: &Change) -> bool {
-        let path = change.path();
+        let directory = kept_directory(self.new, change.path());
+        let path = directory.as_ref().unwrap_or(change.path());
         matches!(change, Change::Delete { .. })
             && specified_state(self.new, path) == SpecifiedState::Absent
             && self.earlier.iter().all(|old| data(old, path).is_none())
@@ -129,7 +138,8 @@ impl DriftCheck<'_> {
                 let is_unknown = |tree: &DesiredTree| {
                     specified_state(tree, path) == SpecifiedState::Nothing && data(tree, path).is_none()
                 };
-                !self.earlier.is_empty() && self.earlier.iter().chain([self.new]).all(is_unknown)
+                kept_directory(self.new, path).is_some()
+                    || (!self.earlier.is_empty() && self.earlier.iter().chain([self.new]).all(is_unknown))
             }
         };
         !is_harmless && !self.earlier.iter().chain(between).any(has)
@@ -179,4 +189,13 @@ pub fn undone(desired: &DesiredTree, plan: &Plan, live: &LiveTree) -> Option<Des
             .add(parent, change.path().name(), DesiredNode { data });
     }
     Some(before)
+}
+
+/// Returns the directory of a `.gitkeep` that its mount ignores; the two are deleted together.
+fn kept_directory(tree: &DesiredTree, path: &ZnodePath) -> Option<ZnodePath> {
+    if path.name() == KEEP_FILE && tree.ownership.share(path) == Some(Share::MountIgnore) {
+        path.parent()
+    } else {
+        None
+    }
 }

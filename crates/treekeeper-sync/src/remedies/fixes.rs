@@ -47,7 +47,9 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
             "check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes or ids"
         }
         Fix::CreateZnode => "create it first, or correct the path",
-        Fix::ShrinkValue => "make the value smaller",
+        Fix::ShrinkValue => {
+            "make the value smaller, or raise jute.maxbuffer on every server and `jute_maxbuffer` in [limits]"
+        }
         Fix::SetClusterVersion => "run `treekeeper resume VERSION` with the commit that the hosts run",
         Fix::RepairHostsNode => {
             "inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`"

@@ -162,3 +162,8 @@ impl fmt::Display for BrokenConfigset {
         }
     }
 }
+
+/// Returns whether a znode is a configset's configuration or schema.
+pub fn is_essential(path: &ZnodePath) -> bool {
+    path.name() == CONFIG_FILE || SCHEMA_FILES.contains(&path.name())
+}

@@ -6,7 +6,7 @@ use treekeeper_sources::document::{Document, Format, XmlContents, xml_contents};
 
 use super::config::{CLASSIC_SCHEMA, SolrConfig};
 use super::configsets::{Configset, SCHEMA_FILES};
-use super::layout::CONFIG_FILE;
+use super::layout::{CONFIG_FILE, MISPLACED};
 use super::xml::{FileSet, XINCLUDE, resolve};
 use crate::model::{LiveNode, LiveTree, printable};
 use crate::plan::Change;
@@ -108,8 +108,21 @@ impl Files<'_> {
             .unread_schema_warnings()
             .into_iter()
             .chain(self.lost_include_warnings())
-            .chain(self.conversion_warning());
+            .chain(self.conversion_warning())
+            .chain(self.misplaced_warning());
         all.map(|warning| printable(&warning).into_owned()).collect()
+    }
+
+    fn misplaced_warning(&self) -> Option<String> {
+        if self.after(CONFIG_FILE).is_some() {
+            return None;
+        }
+        let nested = self
+            .all_after()
+            .0
+            .into_keys()
+            .find(|file| file.rsplit('/').next() == Some(CONFIG_FILE))?;
+        Some(format!("{}/{nested} {MISPLACED}", self.configset.path))
     }
 
     /// Warns of changed files that git's schema includes and the live one does not: Solr inlines them when it saves it.

@@ -1,6 +1,7 @@
 //! Solr's znodes as `init` adopts them: which are configuration, and which Solr writes itself.
 
-use crate::model::{LiveTree, NodeData, NodeId, ZnodePath, decode};
+use crate::model::protect::name_matches;
+use crate::model::{DesiredTree, LiveTree, NodeData, NodeId, ZnodePath, decode};
 
 /// The top-level znodes of a Solr that are configuration, separated by spaces.
 pub const CONFIGURATION: &str = "configs security.json solr.xml";
@@ -11,6 +12,18 @@ pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.
 
 /// The file that every configset has at its top.
 pub const CONFIG_FILE: &str = "solrconfig.xml";
+
+/// What is wrong with a [`CONFIG_FILE`] in a subdirectory.
+pub(super) const MISPLACED: &str = "is not at the top of its configset, so Solr does not read it: mount the \
+    directory that holds it, or set `subdirectory = \"conf\"` in the mount of all configsets";
+
+/// The globs below `configs` that only Solr's APIs write.
+const API_WRITES: [&str; 4] = [
+    "._designer_*",
+    "*/configoverlay.json",
+    "*/params.json",
+    "*/_*.json",
+];
 
 /// Returns whether a Solr keeps its top-level znodes below this znode.
 pub fn is_home(tree: &LiveTree, id: NodeId) -> bool {
@@ -32,12 +45,7 @@ pub fn is_home(tree: &LiveTree, id: NodeId) -> bool {
 /// Returns the globs below a subtree that Solr's Config API, managed resources and Schema Designer write.
 pub fn api_writes(subtree: &ZnodePath) -> &'static [&'static str] {
     match subtree.name() {
-        "configs" => &[
-            "._designer_*",
-            "*/configoverlay.json",
-            "*/params.json",
-            "*/_*.json",
-        ],
+        "configs" => &API_WRITES,
         _ => &[],
     }
 }
@@ -46,4 +54,28 @@ pub fn api_writes(subtree: &ZnodePath) -> &'static [&'static str] {
 pub fn is_placeholder(tree: &LiveTree, id: NodeId) -> bool {
     tree.name(id) == "security.json"
         && matches!(decode(&tree.content(id).data), NodeData::Properties(properties) if properties.entries().is_empty())
+}
+
+/// Returns whether Solr's APIs write this znode, in or beside a configset that a mount defines.
+pub fn is_api_file(desired: &DesiredTree, path: &ZnodePath) -> bool {
+    let Some(configset) = configset_of(path) else {
+        return false;
+    };
+    if !desired.is_mounted(path) {
+        return false;
+    }
+    if configset.name().starts_with("._designer_") {
+        return true;
+    }
+
+    let mut patterns = API_WRITES.iter().filter_map(|glob| glob.strip_prefix("*/"));
+    desired.tree.find(&configset.join(CONFIG_FILE)).is_some()
+        && path.parent() == Some(configset)
+        && patterns.any(|pattern| name_matches(pattern.as_bytes(), path.name().as_bytes()))
+}
+
+/// Returns the configset at or above a znode.
+pub fn configset_of(path: &ZnodePath) -> Option<ZnodePath> {
+    std::iter::successors(Some(path.clone()), ZnodePath::parent)
+        .find(|above| above.names().nth_back(1) == Some("configs"))
 }

@@ -29,7 +29,7 @@ pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
 pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
-pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, named};
+pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, is_essential, named};
 pub use judge::Evidence;
 pub use probe::{Baseline, Probe, QUERY_DENIED, baseline};
 pub use reload::{Configsets, ReloadResults, reload};

@@ -76,6 +76,7 @@ async fn plan(session: &Session, desired: &DesiredTree) -> f64 {
                 Answer::Cluster(zk::read_cluster(session, depth).await.expect("a cluster"))
             }
             Request::Fetch { .. } => Answer::Fetched {
+                branch: None,
                 revision: revision.clone(),
                 repository: revision.clone(),
             },

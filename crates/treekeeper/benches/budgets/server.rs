@@ -147,6 +147,7 @@ async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commi
         answer = match operation.next(answer, Timestamp::now()) {
             Step::ReadCluster(depth) => Answer::Cluster(zk::read_cluster(session, depth).await.unwrap()),
             Step::Fetch { .. } => Answer::Fetched {
+                branch: None,
                 revision: commit.clone(),
                 repository: commit.clone(),
             },

@@ -105,7 +105,7 @@ fn twenty_thousand_znodes_commit_behind_a_marker() {
     scene.proxy.release(steps + 1, Fate::Forward);
     let output = running.finish().expect(0);
     let reported = format!(
-        "20000 created, 0 changed, 0 deleted in {} transactions.",
+        "20000 created, 0 changed, 0 deleted in {} transactions",
         steps + 2
     );
     assert!(output.stderr.contains(&reported), "{}", output.stderr);

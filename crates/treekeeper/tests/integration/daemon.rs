@@ -194,8 +194,8 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     Resume: the hosts are not stopped or paused: their version is COMMIT.
     Sync: queued for the leader.
     Sync: begins.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -224,7 +224,7 @@ fn one_replica_leads_and_the_next_takes_over() {
     Another replica is the leader.
     The tree is in sync.
     This replica is the leader.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -272,8 +272,8 @@ fn a_standby_gives_orders_to_the_leader() {
     assert_snapshot!(leader.said(&[&first, &second]), @"
     The tree is in sync.
     Sync: begins.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     Rollback 1: begins.
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
     Rollback 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.

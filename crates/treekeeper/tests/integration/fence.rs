@@ -238,6 +238,7 @@ fn the_state_says_what_was_deployed_from_where() {
     // The repository's identity is its root commit.
     insta::assert_snapshot!(text.replace(&before, "BEFORE").replace(&after, "AFTER"), @r#"
     {
+      "branch": "main",
       "commit": "AFTER",
       "from": null,
       "generation": 2,

@@ -102,7 +102,7 @@ fn a_deleted_branch_and_an_unknown_one_are_reported_with_what_there_is() {
     repository.git(&["branch", "-D", "live"]);
     insta::assert_snapshot!(read(options), @"
     branch live is not in the repository; available: main
-    hint: choose a branch: --branch main
+    hint: correct `--branch`; a local clone gets the branch with `git fetch origin live:live`
     ");
 }
 
@@ -118,7 +118,7 @@ fn empty_detached_and_unborn_are_distinguished() {
     repository.git(&["checkout", "--quiet", "--detach"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
     the remote HEAD of PLACE/repository is detached; available: main
-    hint: choose a branch: --branch main
+    hint: give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`
     ");
     repository.git(&["symbolic-ref", "HEAD", "refs/heads/none"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"

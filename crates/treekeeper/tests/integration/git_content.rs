@@ -26,8 +26,8 @@ fn a_directory_of_the_repository_is_read_and_nothing_below_it() {
     assert_eq!(in_directory("a/b"), "c.zk=/c");
     assert_eq!(in_directory("./a//b/"), "c.zk=/c");
     assert_eq!(in_directory("a"), "");
-    insta::assert_snapshot!(in_directory("a/x"), @r"
-    directory a/x is not in commit ID
+    insta::assert_snapshot!(in_directory("a/x"), @"
+    directory a/x is not in commit ID; tree files or mounts are in ., a/b, a/b/d
     hint: set the directory of the tree files with --path
     ");
     insta::assert_snapshot!(in_directory("f"), @r"

@@ -16,7 +16,7 @@ use treekeeper_core::treefile::{self, Diagnostic, ParseLimits, SourceFile};
 use crate::app::files::file_error::FileError;
 use crate::app::files::source_file::source_file;
 use crate::app::problem::Problem;
-use crate::git::{self, ReadLimits};
+use crate::git::{self, GitError, ReadLimits};
 
 /// A file and the result of its format check.
 pub struct CheckedFile {
@@ -82,7 +82,11 @@ fn read(
         if path == Path::new("-") {
             files.push((None, source_file(path, &mut standard_input, limits)?));
         } else if path.is_dir() {
-            let found = git::read_directory(path, limits)?.into_iter();
+            let found = match git::read_directory(path, limits) {
+                // A repository of mounts has nothing to format.
+                Err(GitError::NoTreeFiles { unread, .. }) if unread.is_empty() => continue,
+                found => found?.into_iter(),
+            };
             files.extend(found.map(|source| (Some(path.join(&source.name)), source)));
         } else {
             let found = git::read_files(&[path], limits)?.into_iter();

@@ -4,20 +4,26 @@ mod scan;
 
 pub use scan::{ClusterScan, inspect};
 
+use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::adoption::{ATTRIBUTES, AdoptedSubtree, FormatRule, Repository, System};
+use treekeeper_core::adoption::{
+    ATTRIBUTES, AdoptedSubtree, DirectoryContents, FormatRule, Repository, System,
+};
 use treekeeper_core::code::Code;
 use treekeeper_core::model::{SharedBytes, ZnodePath, printable};
+use treekeeper_core::solr::layout::CONFIG_FILE;
 use treekeeper_core::treefile::SourceFile;
 
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;
 use crate::engine;
-use crate::git::{self, SETTINGS_FILE};
+use crate::git::{
+    self, AsCommitted, Committed, DirectoryFiles, Entry, FileSource, ReadLimits, SETTINGS_FILE,
+};
 use crate::progress::{Amount, Progress};
 
 /// The last section of the generated README.
@@ -104,7 +110,7 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
     })?;
     let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
     let own = own_files(repository, directory);
-    let places = repository.places.iter().filter(|place| !place.is_empty());
+    let places = repository.created.iter();
     let names: Vec<&str> = places
         .chain(own.iter().map(|(name, _)| name))
         .map(String::as_str)
@@ -188,4 +194,35 @@ fn write_files<'a>(
             .map_err(|error| FileError::writing(&file, error))?;
     }
     Ok(())
+}
+
+/// Reads each directory below `directory` that has a `solrconfig.xml`, as git would commit it.
+pub fn existing_configsets(directory: &Path, limits: &ReadLimits) -> BTreeMap<String, DirectoryContents> {
+    if !directory.is_dir() {
+        return BTreeMap::new();
+    }
+    let committed = Committed::of(directory);
+    let read = |config: &String| {
+        let (from, name) = config.rsplit_once('/').unwrap_or((".", config));
+        if name != CONFIG_FILE {
+            return None;
+        }
+
+        let directory = &directory.join(from);
+        let mut source = AsCommitted(DirectoryFiles { directory, limits }, &committed);
+        let (files, others): (Vec<_>, Vec<_>) =
+            source.list(&["."]).ok()?.into_iter().partition(Entry::is_file);
+        let names: Vec<String> = files
+            .iter()
+            .chain(&others)
+            .map(|entry| entry.text().to_owned())
+            .collect();
+        // Links cannot be mounted, so they must differ from the live files.
+        let data = engine::read_data(files, &mut source)
+            .ok()?
+            .into_iter()
+            .chain(std::iter::repeat(bytes("not a regular file")));
+        Some((from.to_owned(), names.into_iter().zip(data).collect()))
+    };
+    committed.files.iter().filter_map(read).collect()
 }

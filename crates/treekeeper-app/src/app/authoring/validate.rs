@@ -164,7 +164,12 @@ impl TreeFiles {
             diagnostics.extend(wrong);
         }
         let shown = |path: &PathBuf| printable(&path.to_string_lossy()).into_owned();
+        let from: Vec<&str> = mounts
+            .iter()
+            .map(|declared| declared.mount.from.as_str())
+            .collect();
         Ok(ValidationResult {
+            unmounted: layer::unmounted_warning(&from, self.committed.files.iter().map(String::as_str)),
             files: self.files.len(),
             mounted,
             has_settings: !self.settings.is_empty(),
@@ -333,6 +338,8 @@ pub struct ValidationResult {
     pub warnings: Vec<Diagnostic>,
     /// Files whose names resemble those of tree files, but that a sync doesn't read.
     pub unread: Vec<String>,
+    /// Names the files beside mounted ones that no mount covers, which may be intended.
+    pub unmounted: Option<String>,
 }
 
 impl ValidationResult {

@@ -49,7 +49,7 @@ impl Worktree {
             .map_err(|error| Problem::error(format!("cannot read {}: {error}", shown(top))))?;
         let path = own.and_then(|own| own.strip_prefix(top).ok());
         let path = path.map(|path| path.to_string_lossy().into_owned());
-        settings.replace_repository(&snapshot.repository(), snapshot.mirror(), path);
+        settings.replace_repository(&snapshot, path);
         Ok(Worktree {
             directory: own.unwrap_or(top).to_owned(),
             _snapshot: snapshot,

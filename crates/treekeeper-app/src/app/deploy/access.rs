@@ -141,7 +141,7 @@ pub(in crate::app) fn decrypters(config: &Config) -> Result<Decrypters, Problem>
             run: keys.run.clone(),
             timeout: timeout.unwrap_or(Ok(DECRYPT_TIMEOUT))?,
             environment: keys.environment.clone(),
-            output_bytes_max: config.limits.node_data_bytes,
+            output_bytes_max: config.limits.data_bytes_max(),
             destination: Destination {
                 paths: globs(&format!("paths in {section}"), &keys.paths)?,
                 allows_world_readable: keys.allow_world_readable,

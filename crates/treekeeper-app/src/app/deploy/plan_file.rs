@@ -43,6 +43,17 @@ pub fn write(
     let (Some(plan), Some(base), Some(revision)) = (&receipt.plan, &receipt.base, &receipt.revision) else {
         return Err(Problem::error("there is no plan to save"));
     };
+    // A saved plan names its commit, so `apply` could not repeat this check.
+    if let Some(blocker) = receipt
+        .blockers
+        .iter()
+        .find(|blocker| blocker.code() == Code::OTHER_BRANCH)
+    {
+        return Err(Problem::refused(format!("{blocker}; no plan was saved"))
+            .with_code(blocker.code())
+            .with_remedy(blocker.remedy()));
+    }
+
     let refused_by: Vec<String> = receipt.blockers.iter().map(ToString::to_string).collect();
     let saving = SavedPlanMetadata {
         treekeeper: env!("CARGO_PKG_VERSION"),

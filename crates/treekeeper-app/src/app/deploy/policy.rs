@@ -9,6 +9,7 @@ use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::acl::Acl;
 use treekeeper_core::model::acl_rules::AclPolicy;
+use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::SecretNames;
@@ -107,7 +108,10 @@ impl SyncPolicy {
             on_drift: config.on_drift,
             default_on_drift: OnDrift::Overwrite,
             backup: BackupRules {
-                bytes_max: config.backup.bytes_max,
+                bytes_max: match config.backup.bytes_max {
+                    BACKUP_BYTES_MAX => BACKUP_BYTES_MAX.max(2 * connection.jute_maxbuffer),
+                    configured => configured,
+                },
                 ..BackupRules::default()
             },
             before_sync: hooks::before_sync(&config.before_sync)?,
@@ -210,6 +214,7 @@ impl SyncPolicy {
             allowed_roots: self.allowed_roots.clone(),
             path: String::new(),
             was_synced: false,
+            lacks_history: false,
             admission: clearance.gates.clone(),
             rules: self.rules.clone(),
         }
@@ -261,11 +266,13 @@ fn roots(key: &str, roots: &[String]) -> Result<Vec<ZnodePath>, Problem> {
 }
 
 fn batch_limits(keys: &LimitKeys, wire: WireSizes) -> BatchLimits {
+    let transaction_bytes_max = keys.transaction_bytes.min(keys.jute_maxbuffer);
     BatchLimits {
-        transaction_bytes_max: keys.transaction_bytes,
+        request_bytes_max: keys.jute_maxbuffer,
+        transaction_bytes_max,
         transaction_operations_max: keys.transaction_operations,
         // A batch is a transaction too.
-        batch_bytes_max: keys.batch_bytes.min(keys.transaction_bytes),
+        batch_bytes_max: keys.batch_bytes.min(transaction_bytes_max),
         batch_operations_max: keys.transaction_operations,
         wire,
         ..BatchLimits::default()

@@ -22,9 +22,13 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         return apply(syncer, repository, saved, request, clearance);
     }
     let operation = operation(syncer, repository, request, clearance);
-    let source = repository
+    let mut source = repository
         .source(clearance.revision.as_deref())
         .continuing(repository.take_fetch());
+    if request.revision.is_none() {
+        source = source.of_branch();
+    }
+
     syncer.job(
         if request.check {
             operation.with_server_check()
@@ -112,7 +116,11 @@ fn apply(
     request: &SyncRequest,
     clearance: &Clearance,
 ) -> Job {
-    let source = repository.source(Some(saved.revision.as_str())).mirror_first();
+    let mut source = repository.source(Some(saved.revision.as_str())).mirror_first();
+    if repository.branch().is_some() {
+        source = source.of_branch();
+    }
+
     let mut options = options(syncer, repository, request, clearance);
     // The saved mode already includes the repository's.
     options.is_on_drift_default = false;
@@ -164,6 +172,7 @@ fn options(
 ) -> SyncOptions {
     SyncOptions {
         path: repository.path().to_owned(),
+        lacks_history: repository.lacks_history(),
         was_synced: syncer.memory.as_ref().is_some_and(GenerationRecord::was_synced),
         ..syncer.policy.options(request, clearance)
     }

@@ -195,7 +195,7 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>) -> Finding {
         Ok(false) => Finding::fail(
             "request size",
             format!("the server drops requests of {bytes} bytes, the size of the largest transaction"),
-            "lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server",
+            "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server",
         ),
         Err(error) => Finding::warning(
             "request size",
@@ -301,7 +301,7 @@ mod tests {
         insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check their load");
         insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
         insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
-        insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
+        insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
         insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
         insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers | synchronize both with NTP; no decision depends on the clock, but status and history show wrong times");
         insta::assert_snapshot!(line(clock(Some(9_000), 10_000)), @"Ok: no znode has a timestamp in the future");

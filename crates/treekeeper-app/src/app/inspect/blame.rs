@@ -181,10 +181,21 @@ fn place_in_mount(
     let id = desired.tree.find(path);
     let has_file = id
         .is_some_and(|id| !desired.tree.content(id).data.is_empty() && !desired.tree.children(id).is_empty());
-    let data = if has_file { NODE_DATA_FILE } else { "" };
-    let names = [mount.from.as_str(), rest, data].into_iter();
-    let names: Vec<&str> = names.filter(|name| !matches!(*name, "" | ".")).collect();
-    let file = names.join("/");
+    let mut file = mount.file_of(rest);
+    if has_file {
+        let inside = mount
+            .data_files()
+            .iter()
+            .map(|name| file_path::below(&file, name));
+        let mut existing = inside.filter(|name| {
+            repository
+                .mounted_file(revision, name)
+                .is_ok_and(|found| !found.bytes.is_empty())
+        });
+        file = existing
+            .next()
+            .unwrap_or_else(|| file_path::below(&file, NODE_DATA_FILE));
+    }
     let blamed = repository.last_change(revision, &file)?;
     Ok((file, 1, blamed))
 }

@@ -8,7 +8,7 @@ use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::backup::PartName;
-use treekeeper_core::model::history::HistoryRecord;
+use treekeeper_core::model::history::{Entry, HistoryRecord};
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::operation::{Depth, KnownCommits};
@@ -71,6 +71,8 @@ pub struct SelectedDeployment {
     before: Option<Revision>,
     /// The znodes whose data are not shown.
     secret: SecretPaths,
+    /// The readable entries up to this one.
+    history: Vec<Entry>,
 }
 
 /// Finds a deployment by the number that the history lists it with.
@@ -127,6 +129,10 @@ fn choose(recorded: &[HistoryRecord], number: u64) -> Option<SelectedDeployment>
         deployment,
         before,
         secret: SecretPaths::default(),
+        history: recorded[..=place]
+            .iter()
+            .filter_map(|one| one.entry.clone().ok())
+            .collect(),
     })
 }
 
@@ -138,12 +144,13 @@ pub fn changes(chosen: &SelectedDeployment, repository: &Repository, rules: Rule
     let Some(commit) = &chosen.commit else {
         return Ok(Plan::default());
     };
-    between_commits(
-        (chosen.before.as_ref(), commit),
-        chosen.secret.clone(),
-        repository,
-        rules,
-    )
+    let deployed = |commit: &Revision| {
+        let (repository, rules) = repository.as_deployed(commit.as_str(), &chosen.history, &rules);
+        tree(commit, &repository, &Arc::new(rules))
+    };
+    let after = deployed(commit)?;
+    let before = chosen.before.as_ref().map(deployed).transpose()?;
+    Ok(between(before, &after, chosen.secret.clone()))
 }
 
 /// Returns the difference of two commits; the data of the znodes in `secret` are concealed.

@@ -32,6 +32,14 @@ pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
         )
         .with_remedy(Fix::NameMirrorDirectory));
     };
+    // A relative path names another repository in each working directory.
+    let absolute = if Path::new(url).is_relative() {
+        std::fs::canonicalize(url).ok()
+    } else {
+        None
+    };
+    let url = absolute.as_deref().and_then(Path::to_str).unwrap_or(url);
+
     // Anything before the host in a URL, or in its query, may be a secret and is left out.
     let without_query = url.split_once('?').map_or(url, |(before, _)| before);
     let without_user = without_query

@@ -6,8 +6,9 @@ pub(super) mod mirror_place;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use treekeeper_core::model::Revision;
+use treekeeper_core::layer::Rules;
 use treekeeper_core::model::utc;
+use treekeeper_core::model::{Layers, Revision, history};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
 
@@ -101,6 +102,23 @@ impl Repository {
         self
     }
 
+    /// Returns the repository and the rules for the directory from which `history` says that `commit` was deployed.
+    pub fn as_deployed(
+        &self,
+        commit: &str,
+        history: &[history::Entry],
+        rules: &Rules,
+    ) -> (Repository, Rules) {
+        let path = history::path_of(history, commit).unwrap_or(self.path());
+        (
+            self.clone().at(path),
+            Rules {
+                layers: Layers::of_path(path),
+                ..rules.clone()
+            },
+        )
+    }
+
     /// Returns the directory of the tree files in the repository.
     pub fn path(&self) -> &str {
         &self.options.path
@@ -109,6 +127,11 @@ impl Repository {
     /// Returns the branch that is followed; `None` for the one that the remote's HEAD names.
     pub fn branch(&self) -> Option<&str> {
         self.options.branch.as_deref()
+    }
+
+    /// Returns whether this is the snapshot of a shallow or partial clone.
+    pub fn lacks_history(&self) -> bool {
+        self.options.lacks_history
     }
 
     /// Returns the branch that is followed: the configured one, else the remote's default as it was last seen.

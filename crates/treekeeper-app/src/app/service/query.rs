@@ -259,7 +259,18 @@ impl ClusterService {
             let (repository, rules) = (self.repository()?.clone(), self.syncer()?.policy.rules.clone());
             (found, receipt) = blocking(move || Ok((places(&receipt, &repository, &rules), receipt))).await?;
         }
+        let commit = receipt.revision.clone();
         let mut plan = masked(receipt, kind);
+        if kind == PlanKind::Run(Command::Rollback)
+            && let Some(commit) = commit
+        {
+            plan.subject = self
+                .commits(vec![commit.to_string()])
+                .await
+                .into_values()
+                .next()
+                .map(|commit| commit.subject);
+        }
         plan.is_checked = query.checks_on_server();
         Ok(Answer::Plan(plan, found))
     }
@@ -305,15 +316,16 @@ impl ClusterService {
             }
             Query::Blame { path, key, revision } => {
                 let (looked, key) = (BlameInput::read(session, path).await?, key.clone());
-                let source = self
-                    .repository()?
-                    .source(Some(&looked.wanted(revision.as_deref())?));
+                let wanted = looked.wanted(revision.as_deref())?;
+                let (repository, rules) =
+                    self.repository()?
+                        .as_deployed(&wanted, &looked.history, &self.syncer()?.policy.rules);
+                let source = repository.source(Some(&wanted));
                 let source = if revision.is_none() {
                     source.with_quick_fetch()
                 } else {
                     source
                 };
-                let rules = self.syncer()?.policy.rules.clone();
                 let reading = move || {
                     blame(
                         &looked,

@@ -26,6 +26,7 @@ use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{Layers, Ownership, printable};
+use treekeeper_core::plan::JUTE_MAXBUFFER;
 use treekeeper_core::promotion::Stage;
 use treekeeper_core::treefile::ParseLimits;
 
@@ -48,9 +49,9 @@ use crate::app::promotion::health_check::HealthCheck;
 use crate::app::repository::memory::GenerationRecord;
 use crate::app::repository::mirror_place::{default_mirror, mirror_in};
 use crate::engine::Decrypters;
-use crate::git::{GitOptions, ProcessLimits, ReadLimits};
+use crate::git::{GitOptions, ProcessLimits, ReadLimits, Snapshot};
 use crate::solr::Solr;
-use crate::zk::{NewAcl, SessionOptions};
+use crate::zk::{NewAcl, PROBE_OVERHEAD_BYTES, SessionOptions};
 
 /// All settings, read and merged.
 #[derive(Clone, Debug)]
@@ -60,6 +61,8 @@ pub struct Settings {
     /// The name of its `[clusters.NAME]` section.
     section: Option<String>,
     stage: Option<Stage>,
+    /// Whether the repository is the snapshot of a shallow or partial clone.
+    lacks_history: bool,
 }
 
 impl Settings {
@@ -111,6 +114,7 @@ impl Settings {
             ownership: policy::ownership(&config.ownership)?,
             section: name.map(str::to_owned),
             stage: stage.flatten(),
+            lacks_history: false,
             config,
         })
     }
@@ -199,9 +203,28 @@ impl Settings {
             .with_mounts(self.config.mount.clone())
     }
 
-    /// Returns the size limit of one transaction, in bytes.
+    /// Returns the size of the request with which `doctor` tests the servers.
     pub fn transaction_bytes_max(&self) -> usize {
-        self.config.limits.transaction_bytes
+        let limits = &self.config.limits;
+        let largest = limits.jute_maxbuffer.saturating_sub(PROBE_OVERHEAD_BYTES);
+        if limits.jute_maxbuffer > JUTE_MAXBUFFER {
+            largest
+        } else {
+            limits.transaction_bytes.min(largest)
+        }
+    }
+
+    /// Returns the servers' limit for a request.
+    ///
+    /// # Errors
+    /// Fails if the setting is out of range.
+    pub fn jute_maxbuffer(&self) -> Result<usize, Problem> {
+        match self.config.limits.jute_maxbuffer {
+            bytes @ 65_536..=60_000_000 => Ok(bytes),
+            bytes => Err(Problem::configuration(format!(
+                "`jute_maxbuffer` in [limits] is {bytes}; it must be from 65536 to 60000000"
+            ))),
+        }
     }
 
     /// Returns the session options, including the credentials, which are read here.
@@ -211,7 +234,7 @@ impl Settings {
     pub fn connection(&self) -> Result<SessionOptions, Problem> {
         let (keys, limits) = (&self.config.auth, &self.config.limits);
         let options = SessionOptions {
-            jute_maxbuffer: jute_maxbuffer(&self.config.limits)?,
+            jute_maxbuffer: self.jute_maxbuffer()?,
             connect: self.config.zookeeper.clone(),
             credentials: credentials(keys)?,
             tls: keys.tls.as_ref().map(tls_files).transpose()?,
@@ -275,6 +298,7 @@ impl Settings {
         let (keys, limits) = (&self.config.git, &self.config.limits);
         options.branch.clone_from(&self.config.git.branch);
         options.path = keys.path.joined();
+        options.lacks_history = self.lacks_history;
         options.check()?;
         options.retries = keys.retries;
         options.retry_pause = duration("git.retry_pause", &keys.retry_pause)?;
@@ -303,10 +327,12 @@ impl Settings {
     }
 
     /// Reads the default branch of a local repository instead of the configured one, and `path` in it if that is given.
-    pub fn replace_repository(&mut self, local: &Path, mirror: PathBuf, path: Option<String>) {
+    pub fn replace_repository(&mut self, snapshot: &Snapshot, path: Option<String>) {
+        self.lacks_history = snapshot.lacks_history;
         let keys = &mut self.config.git;
-        (keys.url, keys.branch, keys.mirror) =
-            (Some(local.to_string_lossy().into_owned()), None, Some(mirror));
+        keys.url = Some(snapshot.repository().to_string_lossy().into_owned());
+        keys.branch = Some("worktree".to_owned());
+        keys.mirror = Some(snapshot.mirror());
         if let Some(path) = path {
             keys.path = PathKey::One(path);
         }
@@ -467,7 +493,7 @@ fn tree_limits(keys: &LimitKeys) -> (ParseLimits, LayerLimits) {
         depth: keys.depth,
         path_bytes: keys.path_bytes,
         znodes: keys.znodes,
-        node_data_bytes: keys.node_data_bytes,
+        node_data_bytes: keys.data_bytes_max(),
         child_names_bytes: keys.child_names_bytes,
         diagnostics: keys.diagnostics,
     };
@@ -475,7 +501,7 @@ fn tree_limits(keys: &LimitKeys) -> (ParseLimits, LayerLimits) {
         znodes: keys.znodes,
         depth: keys.depth,
         path_bytes: keys.path_bytes,
-        node_data_bytes: keys.node_data_bytes,
+        node_data_bytes: keys.data_bytes_max(),
         child_names_bytes: keys.child_names_bytes,
         repeated_file_bytes: keys.repeated_file_bytes,
     };
@@ -492,14 +518,4 @@ fn new_acl(key: &AclKey) -> Result<NewAcl, Problem> {
             Problem::configuration(format!("acl in [auth] has {}", printable(&wrong))).with_hint(ACL_HINT)
         })?,
     })
-}
-
-/// Returns the servers' request limit. Our own znodes need the least, and the client accepts no reply above 64 MiB.
-fn jute_maxbuffer(keys: &LimitKeys) -> Result<usize, Problem> {
-    match keys.jute_maxbuffer {
-        bytes @ 65_536..=60_000_000 => Ok(bytes),
-        bytes => Err(Problem::configuration(format!(
-            "`jute_maxbuffer` in [limits] is {bytes}; it must be from 65536 to 60000000"
-        ))),
-    }
 }

@@ -219,8 +219,7 @@ impl ReadingReport {
     /// sync of it is refused, also at the same commit.
     pub fn with_files(self, ours: Option<&Meaning>) -> ReadingReport {
         let state = self.observation.cluster.state.state();
-        let recorded = state.and_then(|state| state.meaning.as_ref());
-        let differs = recorded.zip(ours).filter(|(recorded, ours)| recorded != ours);
+        let differs = ours.and_then(|ours| Some((state?.other_meaning(ours)?, ours)));
         let files = differs.map(|(recorded, ours)| {
             let (recorded, ours) = recorded.against(ours);
             format!("the tree was deployed from {recorded}, but this configuration reads {ours}")

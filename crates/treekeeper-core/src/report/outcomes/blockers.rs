@@ -92,6 +92,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherLock { .. }
         | Blocker::OtherHosts { .. }
         | Blocker::NoFiles { .. }
+        | Blocker::OtherBranch { .. }
         | Blocker::ConfigsetInUse(_)
         | Blocker::BreaksIndex(_)
         | Blocker::OtherCluster(_)

@@ -70,6 +70,9 @@ pub struct Ending {
     /// The deployed commit, if `/hosts` stays at it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stays_at: Option<String>,
+    /// The commit's branch, unless the commit was named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
     /// The result of the server check, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<ServerCheck>,
@@ -132,6 +135,7 @@ impl Ending {
             backup: receipt.backup.clone(),
             commit: receipt.revision.as_ref().map(ToString::to_string),
             revision: receipt.revision.as_ref().map(ToString::to_string),
+            branch: receipt.branch.clone(),
             stays_at: receipt.stays_at.as_ref().map(ToString::to_string),
             check: receipt.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {

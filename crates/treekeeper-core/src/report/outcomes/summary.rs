@@ -166,8 +166,9 @@ fn not_compared(receipt: &Receipt) -> Option<String> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
         format!(
-            "Already at {revision:.12}. The live tree was not compared; use `treekeeper diff` \
-             or `treekeeper sync --repair`."
+            "Already at {revision:.12}{}. The live tree was not compared; use `treekeeper diff` \
+             or `treekeeper sync --repair`.",
+            branch(receipt)
         )
     })
 }
@@ -212,5 +213,17 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         1 => " in 1 transaction".to_owned(),
         several => format!(" in {several} transactions"),
     };
-    format!("{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}.")
+    let branch = branch(receipt);
+    format!(
+        "{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}{branch}."
+    )
+}
+
+/// Names the commit's branch in parentheses, if it has one.
+pub fn branch(receipt: &Receipt) -> String {
+    receipt
+        .branch
+        .as_ref()
+        .map(|name| format!(" (branch {})", printable(name)))
+        .unwrap_or_default()
 }

@@ -113,7 +113,17 @@ fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &m
 fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
     let subject = match (view.directory, &receipt.revision) {
         (Some(directory), _) => format!("The files in {}", code(&crate::model::printable(directory))),
-        (None, Some(revision)) => format!("Commit {}", code(&format!("{revision:.12}"))),
+        (None, Some(revision)) => {
+            let branch = receipt
+                .branch
+                .as_ref()
+                .map(|name| format!(" of branch {}", code(&crate::model::printable(name))));
+            format!(
+                "Commit {}{}",
+                code(&format!("{revision:.12}")),
+                branch.unwrap_or_default()
+            )
+        }
         (None, None) => return,
     };
     let against = view

@@ -38,6 +38,8 @@ pub struct MaskedPlan {
     is_revealed: bool,
     /// Whether the server check was requested, so that the exit code is that of a sync.
     pub is_checked: bool,
+    /// The subject of a rollback's commit; safe to print.
+    pub subject: Option<String>,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<SnapshotReport>,
     /// The working tree that was planned instead of a commit.
@@ -67,6 +69,7 @@ impl MaskedPlan {
             key,
             is_revealed: false,
             is_checked: false,
+            subject: None,
             against: None,
             directory: None,
         }
@@ -74,7 +77,9 @@ impl MaskedPlan {
 
     /// Marks the plan as made from a working tree, whose commit was temporary.
     pub fn name_directory(&mut self, directory: String) {
-        (self.directory, self.receipt.revision) = (Some(directory), None);
+        self.directory = Some(directory);
+        self.receipt.revision = None;
+        self.receipt.branch = None;
     }
 
     /// Adds a warning.

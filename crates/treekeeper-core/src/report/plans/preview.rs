@@ -21,11 +21,23 @@ impl MaskedPlan {
             .iter()
             .map(|it| format!("Planned against {}, by {}.", it.reported(), it.by));
         let subject = match (&self.directory, &self.receipt.revision) {
-            _ if self.kind != PlanKind::Pending || !is_text || !self.is_made() => None,
+            _ if !is_text || !self.is_made() => None,
+            (_, Some(revision)) if self.kind == PlanKind::Run(Command::Rollback) => {
+                let subject = self
+                    .subject
+                    .as_ref()
+                    .map(|subject| format!(" ({subject})"))
+                    .unwrap_or_default();
+                Some(format!("Plan for a rollback to {revision:.12}{subject}:"))
+            }
+            _ if self.kind != PlanKind::Pending => None,
             (Some(directory), _) => Some(format!("Plan for the files in {}:", printable(directory))),
-            (None, revision) => revision
-                .as_ref()
-                .map(|revision| format!("Plan for commit {revision:.12}:")),
+            (None, revision) => revision.as_ref().map(|revision| {
+                format!(
+                    "Plan for commit {revision:.12}{}:",
+                    summary::branch(&self.receipt)
+                )
+            }),
         };
         against.chain(subject).map(Line::Text).collect()
     }

@@ -104,6 +104,12 @@ pub struct Entry {
     /// changed, so the following entry records this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_converged_ms: Option<i64>,
+    /// The directory from which the commit was read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// The directory before, if it was another one; entries of older releases have no `path`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from_path: Option<String>,
 }
 
 fn is_zero(count: &usize) -> bool {
@@ -211,6 +217,37 @@ pub fn back<'a>(
     line.iter().rev().nth(steps).copied()
 }
 
+/// Returns the directory from which `commit` was last deployed; `entries` are oldest first.
+pub fn path_of<'a>(entries: &'a [Entry], commit: &str) -> Option<&'a str> {
+    let last = entries.iter().rposition(|entry| entry.commit == commit)?;
+    let before_next_move = || {
+        entries[last + 1..]
+            .iter()
+            .find_map(|entry| entry.from_path.as_deref())
+    };
+    entries[last].path.as_deref().or_else(before_next_move)
+}
+
+/// Returns the last deployment up to `commit` that changed a znode, and the one before it.
+pub fn last_change<'a>(entries: &'a [Entry], commit: &'a str) -> Option<(&'a str, &'a str)> {
+    let line = entries
+        .iter()
+        .map(|entry| (entry.kind, entry.commit.as_str()))
+        .chain([(Kind::Rollback, commit)]);
+    let earlier: Vec<&str> = (0..)
+        .map_while(|steps| back(line.clone(), commit, steps))
+        .collect();
+
+    let has_changed = |commit: &str| {
+        let deployment = entries
+            .iter()
+            .rfind(|entry| entry.commit == commit && matches!(entry.kind, Kind::Sync | Kind::Forced));
+        deployment.is_some_and(|entry| entry.created + entry.changed + entry.deleted + entry.acls > 0)
+    };
+    let pair = earlier.windows(2).find(|pair| has_changed(pair[0]))?;
+    Some((pair[0], pair[1]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -277,6 +314,8 @@ mod tests {
             acls: 0,
             interrupted: Default::default(),
             from_converged_ms: None,
+            path: None,
+            from_path: None,
             saved: Default::default(),
             not_saved: 0,
             not_saved_reason: None,

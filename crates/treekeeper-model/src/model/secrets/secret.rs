@@ -11,6 +11,7 @@ mod lookalike_tests;
 mod masked;
 mod names;
 mod neighbors;
+mod prose;
 mod settings;
 mod shapes;
 mod siblings;
@@ -93,6 +94,7 @@ pub fn secrets_in(text: &str, extra: &SecretNames) -> Vec<Range<usize>> {
         found.extend(in_wide_text(text, extra));
     }
     found.retain(|range| !text.get(range.clone()).is_some_and(harmless::is_placeholder));
+    prose::remove(text, extra, &mut found);
     apart(found)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! This module only declares mounts. The shell reads their files, and `layer` turns the files into znodes.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::LazyLock;
 
@@ -15,6 +16,12 @@ use crate::model::{PathError, ZnodePath};
 
 /// The file that holds the data of a znode that has children.
 pub const NODE_DATA_FILE: &str = ".znode-data";
+
+/// The file in which `solr zk downconfig` stores the data of a znode that has children.
+pub const SOLR_DATA_FILE: &str = "zknode.data";
+
+/// The file by which git users keep an empty directory.
+pub const KEEP_FILE: &str = ".gitkeep";
 /// The maximum number of patterns in one mount: each file is compared with all of them.
 const IGNORE_MAX: usize = 100;
 
@@ -95,6 +102,10 @@ pub struct Mount {
     pub i_know: bool,
     /// Whether ciphertext and conflict markers in the mounted files cause a warning.
     pub content_warnings: bool,
+    /// The subdirectory that stands for each directory of `from`, as in `NAME/conf`.
+    pub subdirectory: Option<String>,
+    /// Whether [`SOLR_DATA_FILE`] and [`KEEP_FILE`] describe their directory, instead of becoming znodes.
+    pub directory_files: bool,
 }
 
 impl Mount {
@@ -118,7 +129,35 @@ impl Mount {
 
     /// Returns the file or directory for such a relative path in the `files` layout, prefixed with `from`.
     pub fn file_of(&self, path: &str) -> String {
-        below(&self.from, if path.is_empty() { "." } else { path })
+        match &self.subdirectory {
+            _ if path.is_empty() => below(&self.from, "."),
+            Some(subdirectory) if path != NODE_DATA_FILE => {
+                let (name, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+                below(&self.from, &format!("{name}/{subdirectory}{rest}"))
+            }
+            _ => below(&self.from, path),
+        }
+    }
+
+    /// Removes `subdirectory` from the path of a file below `from`; `None` if the file is outside of it.
+    pub fn without_subdirectory<'a>(&self, file: &'a str) -> Option<Cow<'a, str>> {
+        match &self.subdirectory {
+            Some(subdirectory) if file != NODE_DATA_FILE => {
+                let (name, inside) = file.split_once('/')?;
+                let rest = inside.strip_prefix(subdirectory)?;
+                (rest.is_empty() || rest.starts_with('/')).then(|| format!("{name}{rest}").into())
+            }
+            _ => Some(file.into()),
+        }
+    }
+
+    /// Returns the names of the files that can hold the data of a directory's znode; the first that exists wins.
+    pub fn data_files(&self) -> &'static [&'static str] {
+        if self.directory_files {
+            &[SOLR_DATA_FILE, NODE_DATA_FILE]
+        } else {
+            &[NODE_DATA_FILE]
+        }
     }
 
     /// Returns whether `from` leads out of the directory of the tree files.
@@ -158,6 +197,10 @@ struct Keys {
     i_know: bool,
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
     content_warnings: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    subdirectory: Option<String>,
+    #[serde(default, skip_serializing_if = "is_no")]
+    directory_files: bool,
 }
 
 fn yes() -> bool {
@@ -185,10 +228,14 @@ pub enum MountFault {
     Pattern(String, PatternFault),
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
-    #[error("`separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`")]
+    #[error(
+        "`separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`"
+    )]
     OfOtherLayout,
     #[error("`ignore` has {0} patterns; the limit is {IGNORE_MAX}")]
     TooManyPatterns(usize),
+    #[error("`subdirectory` must be a relative path, such as conf")]
+    Subdirectory,
 }
 
 impl TryFrom<Keys> for Mount {
@@ -202,12 +249,17 @@ impl TryFrom<Keys> for Mount {
         if keys.from.is_empty() || keys.from.contains(char::is_control) {
             return Err(MountFault::From);
         }
+        if keys.subdirectory.as_deref().is_some_and(|name| {
+            spelled(name) == "." || leads_outside(name) || name.contains(char::is_control)
+        }) {
+            return Err(MountFault::Subdirectory);
+        }
         if keys.ignore.len() > IGNORE_MAX {
             return Err(MountFault::TooManyPatterns(keys.ignore.len()));
         }
         let is_of_other = match keys.layout {
             Layout::Files => keys.separator.is_some() || keys.profiles.is_some(),
-            Layout::Leaves => !keys.ignore.is_empty(),
+            Layout::Leaves => !keys.ignore.is_empty() || keys.subdirectory.is_some() || keys.directory_files,
         };
         if is_of_other {
             return Err(MountFault::OfOtherLayout);
@@ -235,6 +287,8 @@ impl TryFrom<Keys> for Mount {
             trim: keys.trim,
             i_know: keys.i_know,
             content_warnings: keys.content_warnings,
+            subdirectory: keys.subdirectory.as_deref().map(spelled),
+            directory_files: keys.directory_files,
         })
     }
 }
@@ -251,6 +305,8 @@ impl From<Mount> for Keys {
             trim: mount.trim,
             i_know: mount.i_know,
             content_warnings: mount.content_warnings,
+            subdirectory: mount.subdirectory,
+            directory_files: mount.directory_files,
         }
     }
 }
@@ -364,8 +420,8 @@ mod tests {
         `from` must name a directory or a file
         "!b" in `ignore`: of the .gitignore syntax, only names, * and ** are supported
         "b**" in `ignore`: ** must be a whole segment, as in /roles/**
-        `separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`
-        `separator` and `profiles` apply only to layout `leaves`, and `ignore` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`
         "a,b" in `profiles` is not a single profile name
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {

@@ -97,8 +97,8 @@ impl MountGroup {
         if layout == Layout::Leaves {
             return self.read_leaves(vault, limits);
         }
-        let warning = |it: &Layer| strays::warning(&it.declared, it.strays.iter().map(String::as_str));
-        self.warnings = plan_warnings(&self.layers.iter().filter_map(warning).collect::<Vec<_>>());
+        let warning = |it: &Layer| strays::warnings(&it.declared, it.strays.iter().map(String::as_str));
+        self.warnings = plan_warnings(&self.layers.iter().flat_map(warning).collect::<Vec<_>>());
         Some(())
     }
 
@@ -143,6 +143,12 @@ impl Layer {
 
     /// Adds a file of the mount whose znode is `top` below `above`; `None` if its name is taken.
     fn add(&mut self, above: NodeId, top: &str, MountedFile { path, data }: MountedFile) -> Option<()> {
+        // Only the full read interprets these files.
+        let is_directory_file = strays::is_directory_file(&path);
+        if is_directory_file && self.declared.mount.directory_files {
+            return None;
+        }
+
         let (tree, mut parent, mut name) = (&mut self.tree, above, top);
         for next in path.split('/').filter(|name| !name.is_empty()) {
             let is_reserved = name == NODE_DATA_FILE && parent != above;
@@ -157,8 +163,9 @@ impl Layer {
             tree.child(parent, name).is_none().then_some(())?;
             tree.add(parent, name, Part::File(data));
         }
-        self.strays
-            .extend(strays::pattern(&path).is_some().then_some(path));
+        if is_directory_file || strays::pattern(&path).is_some() {
+            self.strays.insert(path);
+        }
         Some(())
     }
 

@@ -8,7 +8,8 @@ use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
 use crate::model::{
-    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, SharedBytes, ZnodePath, printable,
+    DesiredNode, DesiredTree, KEEP_FILE, Layout, Mounted, NODE_DATA_FILE, NodeId, SOLR_DATA_FILE,
+    SharedBytes, ZnodePath, printable,
 };
 use crate::treefile::{Diagnostic, GitFilterOutput, SourceFile};
 
@@ -58,11 +59,44 @@ pub fn mount(
 
 /// Returns the merged files of the layers at one znode, and the warnings about them.
 fn joined_files(layers: &mut [Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
-    let warning =
-        |(declared, files): &Layer| strays::warning(declared, files.iter().map(|it| it.path.as_str()));
-    let warnings = layers.iter().filter_map(warning).collect();
+    let mut directories = Vec::new();
+    let mut warnings = Vec::new();
+    for (declared, files) in layers.iter_mut() {
+        if declared.mount.directory_files {
+            directories.extend(take_directory_files(files));
+        }
+        warnings.extend(strays::warnings(
+            declared,
+            files.iter().map(|file| file.path.as_str()),
+        ));
+    }
+
     let files = layers.iter_mut().map(|(_, files)| std::mem::take(files));
-    (files.reduce(overlaid).unwrap_or_default(), warnings)
+    let mut joined = files.reduce(overlaid).unwrap_or_default();
+    joined.extend(directories);
+    (joined, warnings)
+}
+
+/// Renames Solr's data files to ours, and takes out each `DIR/.gitkeep` as `DIR/.`, which overrides no layer's data.
+fn take_directory_files(files: &mut Vec<MountedFile>) -> Vec<MountedFile> {
+    let found: Vec<_> = files
+        .extract_if(.., |file| strays::is_directory_file(&file.path))
+        .collect();
+    let mut directories = Vec::new();
+    for MountedFile { path, data } in found {
+        if let Some(directory) = path.strip_suffix(SOLR_DATA_FILE) {
+            files.push(MountedFile {
+                path: format!("{directory}{NODE_DATA_FILE}"),
+                data,
+            });
+        } else if let Some(directory) = path.strip_suffix(KEEP_FILE) {
+            directories.push(MountedFile {
+                path: format!("{directory}."),
+                data: SharedBytes::default(),
+            });
+        }
+    }
+    directories
 }
 
 /// Returns the warnings that plans and syncs print.
@@ -197,6 +231,7 @@ impl Grafter<'_> {
             let tree = &mut self.desired.tree;
             match name {
                 "" => tree.content_mut(last.1).data = data,
+                "." if is_file => {}
                 NODE_DATA_FILE if is_file => tree.content_mut(last.1).data = data,
                 name => {
                     tree.add(last.1, name, DesiredNode { data });

@@ -8,13 +8,16 @@ mod refusal;
 pub(super) mod strays;
 #[cfg(test)]
 mod tests;
+mod unmounted;
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
 pub use export::{ExportedFiles, export_files};
 pub use graft::mount;
 pub(super) use graft::plan_warnings;
+pub use unmounted::unmounted_warning;
 
 use super::{LayerLimits, Leaves};
 use crate::model::{Layout, Mount, SharedBytes, check_name};
@@ -81,6 +84,22 @@ impl DeclaredMount {
     /// Returns whether the mount skips a file, given its path relative to the mount.
     pub fn skips(&self, file: &str) -> bool {
         self.mount.layout == Layout::Files && (self.mount.ignores(file) || is_own(self, file))
+    }
+
+    /// Returns the path in the mount of a file below `from`; `None` if the mount leaves it out.
+    pub fn path_of_file<'a>(&self, file: &'a str) -> Option<Cow<'a, str>> {
+        match self.mount.without_subdirectory(file) {
+            _ if self.skips(file) => None,
+            Some(Cow::Owned(path)) if self.mount.ignores(&path) => None,
+            // `select` refuses it, so that no configset is left out silently.
+            None if file
+                .split_once('/')
+                .is_some_and(|(_, rest)| rest == "solrconfig.xml") =>
+            {
+                Some(file.into())
+            }
+            path => path,
+        }
     }
 
     /// Returns whether another declaration is a layer over this mount: it is from another directory, for the same
@@ -169,10 +188,14 @@ pub fn select(
     let mut found = Vec::new();
     for (place, one) in listed.iter().enumerate() {
         let name = String::from_utf8_lossy(one.path);
-        if declared.skips(&name) {
+        let Some(path) = declared.path_of_file(&name) else {
             continue;
-        }
-        match fault(declared, one, &name, limits) {
+        };
+        let refused = match declared.mount.without_subdirectory(&name) {
+            Some(_) => fault(declared, one, &path, limits),
+            None => Some(refusal::outside_subdirectory(declared, &name)),
+        };
+        match refused {
             Some(diagnostic) => found.push(diagnostic),
             None => chosen.push(place),
         }

@@ -5,6 +5,7 @@
 use super::{DeclaredMount, Kind};
 use crate::code::Code;
 use crate::layer::refusal::Limit;
+use crate::model::file_path::below;
 use crate::model::{RESERVED_ROOTS, ZnodePath};
 use crate::treefile::{Diagnostic, GitFilterOutput};
 
@@ -24,6 +25,7 @@ type At<'a> = (&'a DeclaredMount, &'a str, &'a str);
 /// Returns the path of a mount's file for use in messages.
 pub(super) fn path(declared: &DeclaredMount, name: &str) -> String {
     match (declared.mount.from.as_str(), name) {
+        _ if declared.mount.subdirectory.is_some() => declared.mount.file_of(name),
         (".", name) => name.to_owned(),
         (from, "") => from.to_owned(),
         (from, name) => format!("{from}/{name}"),
@@ -68,7 +70,12 @@ pub(super) fn declaration(declared: &DeclaredMount) -> Option<Diagnostic> {
 /// Returns the diagnostic for a mount without files; `are_ignored` is true if it has only ignored files.
 pub(super) fn empty(declared: &DeclaredMount, are_ignored: bool) -> Diagnostic {
     let from = &declared.mount.from;
-    let (message, help) = if are_ignored {
+    let (message, help) = if are_ignored && let Some(subdirectory) = &declared.mount.subdirectory {
+        (
+            format!("no directory of {from} has files in {subdirectory}"),
+            "correct `from`, `subdirectory` or `ignore`",
+        )
+    } else if are_ignored {
         (
             format!("every file in {from} is ignored"),
             "a mount without files would delete the znode: correct `ignore`, or remove the mount",
@@ -145,8 +152,8 @@ pub(super) fn too_large(declared: &DeclaredMount, name: &str, (bytes, allowed): 
         Code::DATA_TOO_LONG,
         format!("{path} has {bytes} bytes; the limit for a znode is {allowed}"),
         (declared, "from", "mounted here"),
-        "add the file to `ignore`, or raise limits.node_data_bytes, and jute.maxbuffer on every \
-         server and client"
+        "add the file to `ignore`; or raise jute.maxbuffer on every server and client, and set \
+         limits.jute_maxbuffer (and limits.node_data_bytes, if you set it) to match"
             .to_owned(),
     )
 }
@@ -190,4 +197,11 @@ pub(super) fn limit(
     let (code, message, help) = limit.exceeded(at.as_str(), actual);
     let message = format!("{message}; the limit is {allowed}");
     diagnostic(code, message, (declared, "from", "mounted here"), help)
+}
+
+/// Refuses a configset that lacks the mount's `subdirectory`.
+pub(super) fn outside_subdirectory(declared: &DeclaredMount, file: &str) -> Diagnostic {
+    diagnostic(Code::NOT_MOUNTABLE, format!("{} is outside the subdirectory that is mounted", below(&declared.mount.from, file)),
+(declared, "subdirectory", "only this is mounted"),
+"move the files into the subdirectory, or add this one to `ignore` and mount its directory separately".to_owned())
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{DeclaredMount, refusal};
 use crate::code::Code;
+use crate::model::{KEEP_FILE, SOLR_DATA_FILE};
 use crate::treefile::Diagnostic;
 
 /// Names of files and directories of git, macOS, Windows and KDE.
@@ -43,8 +44,35 @@ pub fn pattern(path: &str) -> Option<&str> {
     })
 }
 
+/// Returns whether a file describes its directory in a mount with `directory_files`.
+pub fn is_directory_file(path: &str) -> bool {
+    matches!(path.rsplit('/').next(), Some(KEEP_FILE | SOLR_DATA_FILE))
+}
+
+/// Returns the warnings about files of a mount that are probably not meant as znodes.
+pub fn warnings<'a>(
+    declared: &DeclaredMount,
+    paths: impl Iterator<Item = &'a str> + Clone,
+) -> Vec<Diagnostic> {
+    let data_file = paths
+        .clone()
+        .filter(|path| path.rsplit('/').next() == Some(SOLR_DATA_FILE))
+        .min();
+    let of_data = data_file.map(|path| Diagnostic {
+        code: Code::STRAY_FILE,
+        message: format!(
+            "{} holds the data of its directory's znode, but would become a znode",
+            refusal::path(declared, path)
+        ),
+        primary: declared.label("from", "mounted here"),
+        secondary: None,
+        help: Some("set `directory_files = true` in the [[mount]]".to_owned()),
+    });
+    of_data.into_iter().chain(warning(declared, paths)).collect()
+}
+
 /// Returns one warning for all stray files of a mount, with the complete `ignore` line that leaves them out.
-pub fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -> Option<Diagnostic> {
+fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -> Option<Diagnostic> {
     let strays: BTreeSet<&str> = paths.filter(|path| pattern(path).is_some()).collect();
     let first = refusal::path(declared, strays.first()?);
     let added: BTreeSet<&str> = strays.iter().filter_map(|path| pattern(path)).collect();
@@ -61,9 +89,13 @@ pub fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str
         },
         primary: declared.label("from", "mounted here"),
         secondary: None,
-        help: Some(format!(
-            "set `ignore = [{}]` in the [[mount]]",
-            patterns.join(", ")
-        )),
+        help: Some(if strays.iter().all(|path| is_directory_file(path)) {
+            format!(
+                "set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [{}]`",
+                patterns.join(", ")
+            )
+        } else {
+            format!("set `ignore = [{}]` in the [[mount]]", patterns.join(", "))
+        }),
     })
 }

@@ -127,7 +127,7 @@ impl Finding {
     ) -> Finding {
         let document = Document::new(
             data,
-            if code == Code::CONTRADICTORY_CONFIGSET {
+            if [Code::CONTRADICTORY_CONFIGSET, Code::MISPLACED_CONFIG].contains(&code) {
                 Format::Xml
             } else {
                 Format::Json

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};
 use crate::model::secret::{MASK, has_secrets};
-use crate::model::{Layout, Mount, NODE_DATA_FILE, file_path};
+use crate::model::{Layout, Mount, file_path};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, Label, SourceFile};
 
 /// The files that a desired tree was made of.
@@ -53,8 +53,14 @@ impl Sources<'_> {
                 return self.in_leaves(finding, mount, rest);
             }
             let file = mount.file_of(rest);
-            let names = [file.clone(), file_path::below(&file, NODE_DATA_FILE)];
-            let mut files = names.iter().filter_map(|name| (self.read)(name));
+            let inside = mount
+                .data_files()
+                .iter()
+                .map(|name| file_path::below(&file, name));
+            let mut files = [file.clone()]
+                .into_iter()
+                .chain(inside)
+                .filter_map(|name| (self.read)(&name));
             let file = files.find(|file| file.bytes == *finding.data)?;
             Some(in_data(finding, file.name))
         })

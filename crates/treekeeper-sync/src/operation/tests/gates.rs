@@ -304,6 +304,7 @@ fn a_grant_for_one_commit_is_nothing_to_the_one_that_the_sync_turns_to() {
         ..first(cluster("{\"version\":false}", state))
     };
     let fetched = |id: &str| Answer::Fetched {
+        branch: None,
         revision: revision(id),
         repository: revision(ROOT),
     };

@@ -185,6 +185,7 @@ fn the_gates_are_those_of_a_sync() {
 #[test]
 fn another_repository_is_no_place_to_apply_a_plan_from() {
     let other = Answer::Fetched {
+        branch: None,
         revision: revision(NEW),
         repository: revision(OLD),
     };

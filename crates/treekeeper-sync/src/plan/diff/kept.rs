@@ -1,7 +1,7 @@
 //! The rules for sparing live znodes that no file defines.
 
 use super::{Differ, spell};
-use crate::model::{NodeId, Share, ZnodePath};
+use crate::model::{KEEP_FILE, NodeId, Share, ZnodePath};
 use crate::plan::SpareReason;
 
 /// The owner of a protected znode.
@@ -19,7 +19,12 @@ impl Differ<'_> {
         let mut kept: Vec<Option<SpareReason>> = vec![None; subtree.len()];
         for place in (0..subtree.len()).rev() {
             let (id, parent) = subtree[place];
-            if self.share(id).is_some() {
+            // An ignored `.gitkeep` goes with its directory.
+            let is_leftover = place > 0
+                && self.live.name(id) == KEEP_FILE
+                && self.share(id) == Some(Share::MountIgnore)
+                && self.share(subtree[parent].0).is_none();
+            if self.share(id).is_some() && !is_leftover {
                 kept[place] = Some(SpareReason::Owned);
             } else if let Some(owner) = self.live.content(id).ephemeral_owner {
                 kept[place] = Some(SpareReason::Ephemeral { owner });

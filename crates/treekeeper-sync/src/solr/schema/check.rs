@@ -14,7 +14,7 @@ use crate::model::secret::SecretNames;
 use crate::model::{DesiredTree, SecretPaths, ZnodePath, listed, printable};
 use crate::solr::config::{Contradiction, SolrConfig};
 use crate::solr::configsets::ConfigsetUsers;
-use crate::solr::layout::CONFIG_FILE;
+use crate::solr::layout::{CONFIG_FILE, MISPLACED, configset_of};
 use crate::solr::xml::FileSet;
 
 /// The comparison of two versions of a configset.
@@ -53,6 +53,18 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
         {
             continue;
         }
+        if configset_of(&configset).is_some_and(|top| tree.find(&top.join(CONFIG_FILE)).is_none())
+            && let Some(data) = files.0.get(CONFIG_FILE)
+        {
+            found.push(Finding::of_content(
+                Code::MISPLACED_CONFIG,
+                &configset.join(CONFIG_FILE),
+                data,
+                (0, MISPLACED),
+                secrets,
+            ));
+        }
+
         let schema = Schema::of(&config);
         for Contradiction {
             file,

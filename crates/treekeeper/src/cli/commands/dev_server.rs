@@ -152,6 +152,7 @@ fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Proble
         listen,
         // Unwanted exposure was refused above.
         exposure: Exposure::Everybody,
+        frame_bytes_max: request_limit(global),
         ..ServerOptions::default()
     };
     let mut server = Server::start_with(seed.database, options).map_err(|error| {
@@ -221,4 +222,15 @@ fn import(database: &mut Database, tree: &DesiredTree, now: Millis) -> Result<()
     }
     database.call(connection, Request::CloseSession, now);
     Ok(())
+}
+
+/// Returns the configured `jute_maxbuffer`. Scripts often write the configuration only once they know the address.
+fn request_limit(global: &Global) -> usize {
+    let configured = global
+        .settings_without_cluster()
+        .and_then(|settings| settings.jute_maxbuffer());
+    configured.unwrap_or_else(|problem| {
+        tracing::debug!("using the default jute.maxbuffer: {problem}");
+        ServerOptions::default().frame_bytes_max
+    })
 }

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, repository};
-use treekeeper_core::model::printable;
+use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, mount_existing, repository};
+use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::solr::is_essential;
 
 use crate::app::Problem;
 use crate::app::authoring::init;
@@ -112,6 +113,13 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
             say::say("No configuration to adopt; writing an example.");
         }
     }
+    let mut warnings = Vec::new();
+    if found.roots.iter().any(|root| root.system == System::Solr) {
+        let existing = init::existing_configsets(&options.directory, &settings.read_limits());
+        warnings = mount_existing(&mut found.roots, &existing);
+        warnings.extend(incomplete_configsets(&found.roots));
+    }
+
     let (repository, directory) = (repository(&found.roots), options.directory.clone());
     let places = repository.places.clone();
     block_on(async |_| {
@@ -133,7 +141,34 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         let rows_max = if global.verbose > 0 { usize::MAX } else { ROWS_MAX };
         print_bytes(report.text(rows_max).as_bytes())?;
     }
+    for warning in &warnings {
+        say::warning(warning);
+    }
     Ok(Exit::Done)
+}
+
+/// Warns of each `solrconfig.xml` or schema that is left out.
+fn incomplete_configsets(roots: &[AdoptedSubtree]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for root in roots.iter().filter(|root| root.system == System::Solr) {
+        let secrets = root
+            .secrets
+            .iter()
+            .map(|secret| (secret.path.as_str(), "it seems to contain a secret"));
+        let others = root
+            .ignored
+            .iter()
+            .map(|skipped| (skipped.path.as_str(), skipped.reason.as_str()));
+        for (path, reason) in secrets.chain(others) {
+            if ZnodePath::parse(path).is_ok_and(|path| is_essential(&path)) {
+                warnings.push(format!(
+                    "{} is left out, so git cannot change it or rebuild its configset: {reason}",
+                    printable(path)
+                ));
+            }
+        }
+    }
+    warnings
 }
 
 fn layout(root: &AdoptedSubtree) -> &'static str {
@@ -339,7 +374,7 @@ impl InitReply {
         vec![
             format!("1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: {}", first.command),
             "2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/how-to/encrypted-files.md).".to_owned(),
-            "3. If it is not, commit the file as it is, and list the name in `not_secret` of [secrets] in the machine configuration.".to_owned(),
+            "3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.".to_owned(),
         ]
     }
 

@@ -64,6 +64,9 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     let files = TreeFiles::read(&paths, &settings.read_limits())?;
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let (found, secrets) = (&verdict.diagnostics, settings.secret_names());
+    if let Some(unmounted) = &verdict.unmounted {
+        say::warning(unmounted);
+    }
     match format {
         FormatArg::Json => {
             let outcome = if found.is_empty() {

@@ -116,7 +116,7 @@ fn mounts_leaves_and_values_are_decrypted_once_each() {
     + /spring/greeting
           (decrypted data, not shown)
     Plan: 6 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <one short>:
+    Plan for commit <one short> (branch main):
     note: /app and 5 more new znodes get the ACL digest:keeper:cdrwa; only digest:keeper can read them
     ");
     keyed.secured.run("sync", 0);
@@ -175,7 +175,7 @@ fn without_the_key_reviews_work_and_a_sync_fails() {
     ? /solr/conf.json: encrypted, not compared
     ? /spring/**: encrypted, not compared
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <two short>:
+    Plan for commit <two short> (branch main):
     warning: encrypted, not compared: motto.age cannot be decrypted: the machine configuration has no [decrypt.age] [TK1362]
     ");
     let against = secured.run(&format!("plan --against {}", snapshot.display()), 0);

@@ -230,7 +230,7 @@ fn a_quota_that_the_server_enforces() {
     ");
     let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
     assert_snapshot!(scene.words(&checked.stderr), @"
-    Plan for commit <next short>:
+    Plan for commit <next short> (branch main):
     error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");

@@ -76,7 +76,7 @@ fn a_session_that_expires_after_the_transaction_was_applied_is_a_success() {
     ~ /app/changed
     + /app/new
     - /app/gone
-    Synced to ID: 1 created, 1 changed, 1 deleted in 1 transaction.
+    Synced to ID: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
     ");
     expect_after(&scene, &after);
 }

@@ -35,7 +35,7 @@ const ABSENT: &str = "absent";
 const LINK: &str = "link";
 
 /// Files with what they may be; the first commit has the first.
-const FILES: [(&str, &[&str]); 28] = [
+const FILES: [(&str, &[&str]); 31] = [
     ("base/treekeeper.toml", &[SETTINGS, SETTINGS, SETTINGS, "wrong"]),
     (
         "base/a.zk",
@@ -92,9 +92,13 @@ const FILES: [(&str, &[&str]); 28] = [
     (
         "prod/treekeeper.toml",
         &["mount = [{ at = '/a/both', from = 'both', layout = 'files' }, \
+           { at = '/sets', from = 'sets', layout = 'files', subdirectory = 'conf', directory_files = true }, \
            { at = '/l', from = 'keys.properties', layout = 'leaves' }]"],
     ),
     ("prod/both/x", &["3", "4", ABSENT]),
+    ("prod/sets/a/conf/x", &["1", "2"]),
+    ("prod/sets/b/conf/x", &["1", "2", ABSENT]),
+    ("prod/sets/b/core.properties", &["1", ABSENT]),
     ("prod/both/y", &["3", "4"]),
     ("prod/a.zk", &["/b\n  y = 3\n", "/p\n", "/c/e\n", ABSENT]),
     ("README", &["1", "2", ABSENT]),

@@ -124,7 +124,7 @@ fn add_mounted(copy: &mut WorkingCopy, below: &mut dyn FileSource) -> Result<(),
         let name = String::from_utf8_lossy(&entry.name).into_owned();
         let is_read = |declared: &DeclaredMount| {
             let path = engine::within(name.as_bytes(), declared.mount.from.as_bytes());
-            path.is_some_and(|path| !declared.skips(&String::from_utf8_lossy(path)))
+            path.is_some_and(|path| declared.path_of_file(&String::from_utf8_lossy(path)).is_some())
         };
         if entry.is_file() && copy.mounts.iter().any(is_read) {
             names.push(name);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_core::model::Layers;
 use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
-use treekeeper_core::plan::{BatchLimits, DeleteBudget};
+use treekeeper_core::plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
 use treekeeper_core::treefile::ParseLimits;
 
 use crate::app::duration::seconds;
@@ -74,7 +74,7 @@ pub struct GitKeys {
     pub url: Option<String>,
     /// The branch to deploy.
     ///
-    /// Not set: the remote's default branch.
+    /// Not set: the remote's default branch, or in a clone with a work tree the cluster's.
     #[schemars(example = &"main")]
     pub branch: Option<String>,
     /// The directory of the tree files in the repository, which is not searched recursively. A list of directories
@@ -153,10 +153,10 @@ pub struct LimitKeys {
     /// The maximum length of a path.
     #[default(ParseLimits::default().path_bytes)]
     pub path_bytes: usize,
-    /// The servers' `jute.maxbuffer`, at most 60,000,000. Reads keep at most 32 MiB of znodes of this size in flight.
-    #[default(treekeeper_core::plan::JUTE_MAXBUFFER)]
+    /// The servers' `jute.maxbuffer`, at most 60,000,000. It limits each transaction, and bounds the memory of reads.
+    #[default(JUTE_MAXBUFFER)]
     pub jute_maxbuffer: usize,
-    /// The maximum size of a znode's data; the default fits a server with the default jute.maxbuffer.
+    /// The maximum size of a znode's data; the default rises and falls with `jute_maxbuffer`.
     #[default(ParseLimits::default().node_data_bytes)]
     pub node_data_bytes: usize,
     /// The maximum total length of the names of a znode's children.
@@ -189,6 +189,18 @@ pub struct LimitKeys {
     /// The memory limit for a git command or credential helper; 0 means no limit.
     #[default(ProcessLimits::default().memory_bytes_max.unwrap_or_default())]
     pub git_memory_bytes: u64,
+}
+
+impl LimitKeys {
+    /// Returns the maximum size of a znode's data.
+    pub fn data_bytes_max(&self) -> usize {
+        let default = ParseLimits::default().node_data_bytes;
+        if self.node_data_bytes == default {
+            self.jute_maxbuffer.saturating_sub(JUTE_MAXBUFFER - default)
+        } else {
+            self.node_data_bytes
+        }
+    }
 }
 
 /// The delete budget: a plan that deletes more is blocked until you pass --allow-delete.
@@ -225,7 +237,8 @@ pub struct OwnershipKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupKeys {
-    /// The total size of all backups; the oldest are deleted first, and 0 disables backups.
+    /// The total size of all backups; the oldest are deleted first, and 0 disables backups. The default rises to twice
+    /// `limits.jute_maxbuffer`.
     #[default(BACKUP_BYTES_MAX)]
     pub bytes_max: usize,
 }

@@ -43,6 +43,14 @@ impl Meaning {
         }
     }
 
+    /// Returns the same settings for another directory.
+    pub fn at(&self, path: &str) -> Meaning {
+        Meaning {
+            path: path.to_owned(),
+            ..self.clone()
+        }
+    }
+
     /// Adds the mounts of the machine configuration.
     pub fn with_mounts(self, mounts: Vec<Mount>) -> Meaning {
         Meaning { mounts, ..self }

@@ -111,6 +111,12 @@ pub struct ClusterState {
     /// How the files of `commit` were read; none in states of releases that did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub meaning: Option<Meaning>,
+    /// The syncers' `git.path`, while a rollback has gone back to before a move of that directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configured_path: Option<String>,
+    /// The branch that the cluster follows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
     /// Counts the syncs that wrote.
     pub generation: u64,
     pub phase: Phase,
@@ -204,6 +210,8 @@ impl ClusterState {
             schema: STATE_SCHEMA,
             repository: None,
             meaning: None,
+            configured_path: None,
+            branch: None,
             generation: 0,
             phase: Phase::Clean,
             commit: None,
@@ -264,6 +272,7 @@ impl ClusterState {
         self.commit == other.commit
             && self.repository == other.repository
             && self.meaning == other.meaning
+            && self.branch == other.branch
             && self.lock == other.lock
             && self.hosts == other.hosts
             && self.pinned == other.pinned
@@ -272,6 +281,13 @@ impl ClusterState {
             && self.decrypted == other.decrypted
             && self.roots == other.roots
             && self.orphans == other.orphans
+    }
+
+    /// Returns the recorded source settings, if a syncer with `ours` would read commits differently.
+    pub fn other_meaning(&self, ours: &Meaning) -> Option<&Meaning> {
+        let recorded = self.meaning.as_ref()?;
+        let configured = self.configured_path.as_ref().map(|path| recorded.at(path));
+        (recorded != ours && configured.as_ref() != Some(ours)).then_some(recorded)
     }
 
     /// Notes that `commit` has the tree of `tree_sha256`.

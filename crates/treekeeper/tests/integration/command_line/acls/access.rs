@@ -77,7 +77,7 @@ fn a_znode_that_may_not_be_written() {
     ~ /a/h
     ~ /a/i
     ~ /a/z
-    Synced to <next short>: 0 created, 10 changed, 0 deleted in 5 transactions.
+    Synced to <next short>: 0 created, 10 changed, 0 deleted in 5 transactions (branch main).
     ");
 }
 
@@ -354,7 +354,7 @@ fn who_can_read_new_znodes_is_reported() {
     scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
     let planned = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&planned.stderr), @"
-    Plan for commit <next short>:
+    Plan for commit <next short> (branch main):
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
     ");
     let json = scene.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
@@ -371,7 +371,7 @@ fn who_can_read_new_znodes_is_reported() {
     + /a/b/c
     + /a/d
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
-    Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 

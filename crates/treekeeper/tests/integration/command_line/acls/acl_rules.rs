@@ -44,7 +44,7 @@ fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
     + /configs/b
     note: /configs and another new znode get the ACL digest:keeper:cdrwa, digest:solr:r; only digest:keeper, digest:solr can read them
     note: /configs/a gets the ACL digest:keeper:rwa, world:anyone:r; anyone can read it
-    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     let acls = ["/configs", "/configs/a", "/configs/b"].map(|path| secured.acl(path));
     assert_eq!(
@@ -68,7 +68,7 @@ fn report_mode_shows_differences_and_changes_none() {
         + digest:keeper:cdrwa
         + digest:solr:r
     Nothing to change. 1 ACL differs from its rule.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     ");
     assert!(
         secured
@@ -121,7 +121,7 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
         + digest:keeper:cdrwa
         + digest:solr:r
     Plan: 0 to create, 1 to change, 0 to delete, 2 ACLs to set.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     note: 2 znodes would be backed up first, for the old ACLs
     ");
     assert_snapshot!(secured.run("sync", 0), @"
@@ -133,7 +133,7 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
     ~ /configs/a
     ~ /configs/a (ACL)
     ~ /configs/b (ACL)
-    Synced to <second short>: 0 created, 1 changed, 0 deleted, 2 ACLs set in 5 transactions.
+    Synced to <second short>: 0 created, 1 changed, 0 deleted, 2 ACLs set in 5 transactions (branch main).
     ");
     assert_eq!(secured.acl("/configs/a"), "keeper:cdrwa solr:r v2");
     assert_eq!(secured.acl("/configs/b"), "keeper:cdrwa solr:r v1");

@@ -94,11 +94,10 @@ fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
-    // Where an earlier commit had some, their znodes become orphans, as ever.
+    // Where an earlier commit had some, they were lost.
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.commit("empty", &[("readme", "")]);
-    let output = scene.treekeeper.run(&["sync"]).expect(0);
-    assert!(output.stderr.contains("/a"), "{}", output.stderr);
+    assert!(scene.refusal(&["sync"], 3).contains("TK1013"));
 }
 
 #[test]

@@ -183,10 +183,10 @@ fn a_quota_is_reported() {
 #[test]
 fn a_transaction_that_servers_would_drop_is_known_before() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.configure("[limits]\ntransaction_bytes = 3000000\n");
+    scene.configure("[limits]\njute_maxbuffer = 3000000\n");
     let lines = reported(&scene, &[], 1);
     let line = lines.lines().find(|line| line.contains(" request size: "));
-    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 3000000 bytes, the size of the largest transaction | lower `transaction_bytes` in [limits], or raise jute.maxbuffer on every server");
+    assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 2998976 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
 }
 
 #[test]

@@ -192,12 +192,12 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     ");
-    assert_snapshot!(scene.said(&["sync"]), @r"
+    assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -248,12 +248,12 @@ fn a_pause_ends_with_the_next_sync() {
     lock      free
     ");
     scene.said(&["pause"]);
-    assert_snapshot!(scene.said(&["sync"]), @r"
+    assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(version(&scene), before);
 }

@@ -274,7 +274,7 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
         + password = •••
     - /a/old
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     A sync would be blocked now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
     hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
@@ -312,7 +312,7 @@ fn unpin_leads_forward_again() {
     ~ /a
     + /a/new
     - /a/old
-    Synced to <third short>: 1 created, 1 changed, 1 deleted in 1 transaction.
+    Synced to <third short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
     ");
     scene.treekeeper.run(&["rollback", "1"]).expect(0);
     scene.said(&["stop"]);
@@ -429,6 +429,7 @@ fn a_dry_rollback_shows_and_writes_nothing() {
     + /a/old
     - /a/new
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
+    Plan for a rollback to <first short> (a tree of REPOSITORY):
     ");
     assert_eq!(scene.freeze(), before);
     let json: Value =
@@ -451,6 +452,7 @@ fn the_plan_of_a_refused_rollback_is_shown() {
     ~ /a
         ~ n = 2 -> 1
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
+    Plan for a rollback to <first short> (a tree of REPOSITORY):
     The rollback would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <second>)
     hint: wait until the hosts report the version, or add `--force` to roll back without them

@@ -169,6 +169,7 @@ fn status_shows_hosts_and_what_ails_them() {
       "sentence": "Converging: 2 of 4 hosts at <first short>.",
       "state": {
         "at": "TIME",
+        "branch": "main",
         "by": "MACHINE",
         "commit": "<first>",
         "from": null,

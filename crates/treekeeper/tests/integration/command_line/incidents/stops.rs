@@ -95,7 +95,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     ");
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&plan.stderr), @r"
-    Plan for commit <next short>:
+    Plan for commit <next short> (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full

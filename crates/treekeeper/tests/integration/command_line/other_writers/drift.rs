@@ -185,19 +185,19 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
     assert_snapshot!(scene.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
     assert_eq!(scene.said(&["sync", "--quiet"]), "");
     let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(reported["outcome"], json!("same-version"));
     let output = scene.treekeeper.run(&["plan"]).expect(0);
     assert_snapshot!(scene.words(&output.stderr), @"
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
     ");
@@ -215,7 +215,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     ~ /a
     + /a/b
     - /z/extra
-    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
+    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.json("/a")["n"], json!(1));
 }

@@ -47,7 +47,7 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
     ~ /app/ours
     note: drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
     note: conflict: /app/both was also changed in ZooKeeper, and the commit wins
-    Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.children("/app"), ["both", "new", "ours", "theirs"]);
     let texts =

@@ -129,7 +129,7 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
     - /a/c
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Planned against a snapshot of TIME, just taken, by MACHINE.
-    Plan for commit <changed short>:
+    Plan for commit <changed short> (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
     hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
@@ -156,7 +156,7 @@ fn gates_are_judged_by_the_snapshot() {
     scene.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
     assert_snapshot!(scene.words(&against(&scene, &[]).expect(0).stderr), @"
     Planned against a snapshot of TIME, just taken, by MACHINE.
-    Plan for commit <many short>:
+    Plan for commit <many short> (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space

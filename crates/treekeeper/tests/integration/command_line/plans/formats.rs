@@ -79,7 +79,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     ");
     for format in ["text", "markdown"] {
         let [plan, diff, dry_run] = COMMANDS.map(|command| shown(&scene, command, format));
-        assert_eq!(plan, diff, "{format}");
+        assert_eq!(plan.replace(" of branch `main`", ""), diff, "{format}");
         assert_eq!(plan, dry_run, "{format}");
     }
     let changes = |command: &[&str]| {
@@ -137,7 +137,7 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
     assert_snapshot!(lines.join("\n"), @"
     **Refused. Plan: 0 to create, 0 to change, 30 to delete.**
 
-    Commit `<none short>`, against the live tree.
+    Commit `<none short>` of branch `main`, against the live tree.
 
     **Why:**
 

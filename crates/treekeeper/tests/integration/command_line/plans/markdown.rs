@@ -28,10 +28,10 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
         "a.zk",
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
     )]);
-    assert_snapshot!(comment(&scene, 0), @r"
+    assert_snapshot!(comment(&scene, 0), @"
     **Nothing to change: 3 znodes are in sync.**
 
-    Commit `<first short>`, against the live tree.
+    Commit `<first short>` of branch `main`, against the live tree.
     ");
     scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
     scene.commit(
@@ -48,7 +48,7 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
     assert_snapshot!(said, @"
     **Plan: 1 to create, 1 to change, 2 to delete (1 transaction, N bytes).**
 
-    Commit `<next short>`, against the live tree.
+    Commit `<next short>` of branch `main`, against the live tree.
 
     **A sync would be blocked now:**
 
@@ -85,7 +85,7 @@ fn wrong_files_and_failures_are_comments_too() {
     assert_snapshot!(comment(&scene, 1), @"
     **Found 1 error in the files.**
 
-    Commit `<wrong short>`, against the live tree.
+    Commit `<wrong short>` of branch `main`, against the live tree.
 
     ```text
     error[TK0205]: backquotes are not supported

@@ -83,7 +83,7 @@ fn plan_says_where_it_saved_and_what_for() {
     let run = |arguments: &[&str], status| scene.both(&scene.treekeeper.run(arguments).expect(status));
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
     Nothing to change: 4 znodes are in sync.
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     ");
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -94,7 +94,7 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     ");
     scene.treekeeper.run(&["stop"]).expect(0);
@@ -105,7 +105,7 @@ fn plan_says_where_it_saved_and_what_for() {
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
     hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`

@@ -52,7 +52,7 @@ fn the_server_accepts_and_nothing_changes() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     ");
     assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check"], 0), @"
     ~ /a
@@ -80,7 +80,7 @@ fn the_server_accepts_and_nothing_changes() {
     assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
     Nothing to change: 4 znodes are in sync.
     Nothing to check on the server: a sync would write nothing.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     ");
 }
 
@@ -95,7 +95,7 @@ fn the_first_sync_is_asked_about_too() {
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     ");
     allow(&scene, "/", Permissions::READ);
     assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @"
@@ -104,7 +104,7 @@ fn the_first_sync_is_asked_about_too() {
     + /a/b
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     note: /a and 2 more new znodes get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
@@ -123,7 +123,7 @@ fn a_denial_is_reported_with_all_others() {
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     note: /a/d and another new znode get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
@@ -194,7 +194,7 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
     hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
@@ -209,7 +209,7 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
     hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
@@ -228,7 +228,7 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 4 transactions, 6 operations; for 1 more, which depends on an earlier transaction, only the ACLs were checked.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     ");
     allow(
         &scene,

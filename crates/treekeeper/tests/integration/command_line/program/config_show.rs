@@ -36,7 +36,7 @@ fn without_files_everything_is_a_default() {
 
     [git]
     # url                                        # not set: required by commands that read the repository
-    # branch                                     # not set: the remote's default branch
+    # branch                                     # not set: the remote's default branch, or in a clone with a work tree the cluster's
     path = "."                                   # default
     # mirror                                     # not set: in the user's state directory, one for each repository
     history = "fast-forward"                     # default
@@ -102,6 +102,7 @@ fn without_files_everything_is_a_default() {
     znodes = 2000000                             # default
     depth = 256                                  # default
     path_bytes = 1024                            # default
+    jute_maxbuffer = 1048575                     # default
     node_data_bytes = 1040000                    # default
     child_names_bytes = 524288                   # default
     transaction_bytes = 524288                   # default

@@ -49,7 +49,7 @@ fn the_whole_story() {
        + /shop
        + /shop/database
        + /shop/preview
-       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction.
+       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction (branch main).
        $ treekeeper tree /shop
        /shop : web shop
          workers = 2
@@ -68,7 +68,7 @@ fn the_whole_story() {
        -    percent = 5
        $ git commit -qam 'Four workers, no preview'
        $ treekeeper plan
-       Plan for commit 1831dd205000:
+       Plan for commit 1831dd205000 (branch main):
        ~ /shop
            ~ workers = 2 -> 4
              (1 unchanged)
@@ -76,7 +76,7 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 104 bytes).
        $ treekeeper sync
        ...
-       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction.
+       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction (branch main).
        # web-1 is the canary: it deploys first, and then web-2, slowly
 
     4. A slow host blocks the next sync
@@ -91,7 +91,7 @@ fn the_whole_story() {
        # web-2 has caught up
        $ treekeeper sync
        ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        # both hosts follow
 
     5. Drift
@@ -102,7 +102,7 @@ fn the_whole_story() {
        note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync can revert it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
-       Plan for commit ce9c027d9c94:
+       Plan for commit ce9c027d9c94 (branch main):
        Drift since the last sync:
        ~ /shop
            ~ workers = 99 -> 4
@@ -112,7 +112,7 @@ fn the_whole_story() {
        hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; use `treekeeper sync --repair`
        $ treekeeper sync --repair
        ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
 
     6. A rollback
        The bigger pool was a mistake: roll back now, and fix it in git later.
@@ -142,7 +142,7 @@ fn the_whole_story() {
        Syncs follow the branch again; `treekeeper plan` shows what the next one does.
        $ treekeeper sync
        ...
-       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction.
+       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
        # both hosts follow
 
     7. A failed deploy
@@ -151,7 +151,7 @@ fn the_whole_story() {
        $ git commit -qam 'No workers'
        $ treekeeper sync
        ...
-       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
        ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy 741c0bc6c378.
@@ -174,7 +174,7 @@ fn the_whole_story() {
        ...
        $ treekeeper sync --force
        ...
-       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        # both hosts deploy the fix
 
     8. A mounted directory
@@ -190,7 +190,7 @@ fn the_whole_story() {
        $ git commit -qam 'Add a stop word'
        $ treekeeper sync
        ...
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        # both hosts follow
 
     9. Nothing is lost
@@ -202,7 +202,7 @@ fn the_whole_story() {
        $ treekeeper sync --repair
        ...
        ~ /configs/shop/stopwords.txt
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        $ treekeeper restore 12
        ...
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
@@ -214,7 +214,7 @@ fn the_whole_story() {
        $ git commit -qam 'Keep the hotfix'
        $ treekeeper sync
        ...
-       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction.
+       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
        $ treekeeper resume --heal
        Self-healing is no longer paused.
        # both hosts follow
@@ -225,7 +225,7 @@ fn the_whole_story() {
        $ treekeeper serve --listen 127.0.0.1:PORT --poll 1s --drift heal &
        treekeeper serves http://127.0.0.1:PORT
        $ git commit -qam 'Six workers'
-       TIME Synced to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME Synced to e280a95c2d43: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        # both hosts follow
        $ treekeeper set /shop workers=99
        ...
@@ -246,13 +246,13 @@ fn the_whole_story() {
                (1 unchanged)
          Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 80 bytes).
        $ treekeeper serve --listen 127.0.0.1:PORT &
-       TIME [dev-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME [dev-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        TIME [prod-1] Holding back eda45e350bd4: stage prod requires an approval.
        $ treekeeper approve prod $(git rev-parse HEAD)
        ...
        Approved eda45e350bd4 for stage prod.
-       TIME [prod-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
-       TIME [prod-2] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction.
+       TIME [prod-1] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       TIME [prod-2] Synced to eda45e350bd4: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
        TIME [prod-2] eda45e350bd4 has passed.
        $ treekeeper fleet
        dev: Up to date at eda45e350bd4.

@@ -117,7 +117,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1007  delete-budget     the plan exceeds the delete budget (exit code 3)
     TK1010  reserved          a reserved znode cannot be written directly (exit code 3)
     TK1012  protected         the plan deletes a protected znode (exit code 3)
-    TK1013  no-files          pruning with no tree files would delete everything (exit code 3)
+    TK1013  no-files          the commit has no tree files and no mounts (exit code 3)
     TK1014  other-meaning     earlier syncs used a different path or overlay mode (exit code 3)
     TK1015  not-taken-over    the first sync of a top-level znode would delete existing data (exit code 3)
     TK1016  other-hosts       the cluster uses a different hosts znode (exit code 3)
@@ -133,6 +133,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1028  conflict          the sync would undo another client's write (exit code 3)
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index      a schema change would break a Solr index (exit code 3)
+    TK1032  other-branch      the repository's HEAD is not the cluster's branch (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"
@@ -330,6 +331,7 @@ fn failures_of_git_are_explained_in_their_own_words() {
             available: vec!["main".to_owned(), "staging".to_owned()],
         },
         GitError::DirectoryMissing {
+            moved_to: Vec::new(),
             path: "trees".to_owned(),
             revision: "c0ffee1decaf".to_owned(),
         },

@@ -65,6 +65,7 @@ fn without_a_code_all_are_listed() {
     TK0584  conflict-in-data         a znode would hold a merge conflict
     TK0585  unsupported-wildcard     a glob uses an unsupported wildcard
     TK0586  contradictory-configset  a Solr handler names an unknown field or update chain
+    TK0587  misplaced-config         solrconfig.xml is not at the top of its configset
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
     TK1003  history                  the deployed commit is not an ancestor of the new one (exit code 3)
@@ -76,7 +77,7 @@ fn without_a_code_all_are_listed() {
     TK1009  plan-stale               the cluster changed after the plan was made (exit code 7)
     TK1010  reserved                 a reserved znode cannot be written directly (exit code 3)
     TK1012  protected                the plan deletes a protected znode (exit code 3)
-    TK1013  no-files                 pruning with no tree files would delete everything (exit code 3)
+    TK1013  no-files                 the commit has no tree files and no mounts (exit code 3)
     TK1014  other-meaning            earlier syncs used a different path or overlay mode (exit code 3)
     TK1015  not-taken-over           the first sync of a top-level znode would delete existing data (exit code 3)
     TK1016  other-hosts              the cluster uses a different hosts znode (exit code 3)
@@ -95,6 +96,7 @@ fn without_a_code_all_are_listed() {
     TK1029  reload-owed              a reload or a required command has no verdict (exit code 8)
     TK1030  configset-in-use         the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index             a schema change would break a Solr index (exit code 3)
+    TK1032  other-branch             the repository's HEAD is not the cluster's branch (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout

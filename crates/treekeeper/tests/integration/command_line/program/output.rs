@@ -159,9 +159,9 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.said(&["sync", "-v"]), @"
+    DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     DEBUG reading the cluster version and treekeeper's state
     DEBUG fetching the commit to deploy; <first short> is deployed
-    DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     DEBUG checking that <second short> descends from the deployed commit <first short>
     INFO VCS Version: <second>
     INFO ZK Version: <first>
@@ -173,9 +173,8 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
     DEBUG sending 1 change in one atomic transaction
-    DEBUG verifying the written znodes
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     let requests = scene.said(&["sync", "-vv"]);
     for request in ["TRACE zookeeper: reading /hosts (", "TRACE git ls-remote ("] {
@@ -190,7 +189,7 @@ fn programs_that_collect_logs_get_times() {
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
-    TIME INFO Already at <first short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    TIME INFO Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
     let json = scene
         .treekeeper
@@ -231,7 +230,7 @@ fn json_says_how_a_sync_ended() {
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(scene.printed(&["plan", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"planned","reasons":[],"revision":"<first>","schema":2,"warnings":[],
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"planned","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
@@ -241,7 +240,7 @@ fn json_says_how_a_sync_ended() {
     }
     "#);
     assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"applied","reasons":[],"revision":"<first>","schema":2,"warnings":[],
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"applied","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
     {"action":"create","path":"/a","properties":[{"action":"add","key":"n","new":1}]}],
@@ -251,14 +250,14 @@ fn json_says_how_a_sync_ended() {
     }
     "#);
     assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
-    {"codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"revision":"<first>","schema":2,"warnings":[],
+    {"branch":"main","codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":null}
     "#);
     scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let refused = scene.treekeeper.run(&["sync", "--json"]).expect(4);
     assert_snapshot!(scene.words(&refused.stdout), @r#"
-    {"codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"revision":"<second>","schema":2,"warnings":[],
+    {"branch":"main","codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"revision":"<second>","schema":2,"warnings":[],
     "plan":null}
     "#);
 }

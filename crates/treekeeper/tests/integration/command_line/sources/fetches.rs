@@ -76,7 +76,7 @@ fn who_lacks_the_deployed_commit_fetches_it() {
     // Its root is known all the same: it is in the state.
     assert_snapshot!(
         git_of(&scene, &other, &["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree"
+        @"cat-file fetch for-each-ref ls-remote ls-remote ls-tree"
     );
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -88,6 +88,6 @@ fn who_lacks_the_deployed_commit_fetches_it() {
     assert_snapshot!(git_of(&scene, &other, &["sync"]), @"ls-remote");
     assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"
     Nothing to change: 1 znode is in sync.
-    Plan for commit <second short>:
+    Plan for commit <second short> (branch main):
     ");
 }

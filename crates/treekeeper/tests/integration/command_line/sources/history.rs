@@ -56,14 +56,14 @@ fn a_branch_that_is_missing() {
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.refusal(&["sync", "--branch", "live"], 1), @"
     error[TK1205]: branch live is not in the repository; available: main
-    hint: choose a branch: --branch main
+    hint: correct `--branch`; a local clone gets the branch with `git fetch origin live:live`
     ");
     scene
         .repository
         .git(&["branch", "--quiet", "--move", "main", "other"]);
     assert_snapshot!(scene.refusal(&["sync", "--branch", "main"], 1), @"
     error[TK1205]: branch main is not in the repository; available: other
-    hint: choose a branch: --branch other
+    hint: correct `--branch`; a local clone gets the branch with `git fetch origin main:main`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
     assert_snapshot!(scene.refusal(&["sync", "--revision", "v1.0"], 1), @r"
@@ -102,15 +102,7 @@ fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
     ");
     assert_snapshot!(scene.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: the directory in the repository "../elsewhere" is not a relative path without `..`"#);
     scene.commit("fourth", &[("trees/readme", "no tree file")]);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["sync", "--path", "trees"]), @"
-    INFO VCS Version: <fourth>
-    INFO ZK Version: <first>
-    INFO Version mismatch detected, resyncing
-    note: /a is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots --path trees` deletes it
-    Synced to <fourth short>: 0 created, 0 changed, 0 deleted in 1 transaction.
-    ");
-    assert_eq!(scene.freeze_tree(), before);
+    assert!(scene.refusal(&["sync", "--path", "trees"], 3).contains("TK1013"));
 }
 
 #[test]
@@ -137,7 +129,7 @@ fn a_history_that_was_rewritten() {
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <third short>:
+    Plan for commit <third short> (branch main):
     note: 1 znode would be backed up first, because the data is not in git
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
@@ -150,7 +142,7 @@ fn a_history_that_was_rewritten() {
     INFO Importing a.zk
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     ~ /a
-    Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -243,7 +235,7 @@ fn another_repository() {
     INFO Importing a.zk
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     ~ /a
-    Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.text("/a"), r#"{"n":5}"#);
 }
@@ -264,7 +256,7 @@ fn another_lock_style() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert!(scene.session.exists("/hosts-lock"));
 }
@@ -314,7 +306,7 @@ fn deletes_over_the_budget() {
     - /a/c55
     - /a/c56
     and 12 more znodes: -v lists all
-    Synced to <gone short>: 0 created, 0 changed, 22 deleted in 1 transaction.
+    Synced to <gone short>: 0 created, 0 changed, 22 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -334,14 +326,14 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     let scene = Scene::synced(&[("a.zk", &tree(30)), ("b.zk", "/b\n")]);
     scene.commit("emptied", &[("a.zk", "# nothing\n"), ("b.zk", "/b\n")]);
     let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["sync"]), @r"
+    assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <emptied>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing b.zk
     note: /a is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
-    Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_snapshot!(scene.refusal(&["sync", "--repair", "--prune-roots"], 3), @"

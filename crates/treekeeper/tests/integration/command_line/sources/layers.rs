@@ -89,8 +89,8 @@ fn directories_are_validated_as_layers() {
     assert_snapshot!(missing, @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
-    error[TK1206]: directory envs/none is not in commit <bad>
-    hint: set the directory of the tree files with --path
+    error[TK1206]: directory envs/none is not in commit <bad>; tree files or mounts are in envs/prod
+    hint: correct `--path`; to follow a move, sync with `--path envs/prod --adopt` and set `git.path`
     ");
 }
 

@@ -2,13 +2,18 @@
 
 pub(super) mod ahead;
 pub(super) mod bad_files;
+mod branches;
+mod checkouts;
 pub(super) mod ciphertext;
 pub(super) mod fetches;
 pub(super) mod file_values;
 pub(super) mod history;
+mod large_files;
 pub(super) mod layers;
 pub(super) mod leaves;
 pub(super) mod mounts;
+mod moves;
+mod solr_layouts;
 pub(super) mod text_files;
 pub(super) mod transport;
 pub(super) mod validation_rules;

@@ -189,7 +189,7 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     INFO Importing a.zk
     ~ /a
     note: /configs/shop is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
-    Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     scene
         .treekeeper

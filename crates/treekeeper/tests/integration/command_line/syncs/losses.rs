@@ -74,7 +74,7 @@ fn pruning_spares_what_applications_use() {
     - /jobs
     - /jobs/one
     note: /kafka is no longer in the files, but is kept: an application has ephemeral znodes there
-    Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction.
+    Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.children("/kafka"), ["broker", "topics"]);
     assert!(scene.session.try_get("/jobs").is_none());
@@ -112,7 +112,7 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     note: /a/private is kept: it is protected, and no tree file defined it
     note: /a/secret is kept: it is protected, and no tree file defined it
     note: /vault is no longer in the files, but is kept: its ACL does not allow reading it
-    Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     let refused = scene.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
     assert_snapshot!(scene.both(&refused), @"

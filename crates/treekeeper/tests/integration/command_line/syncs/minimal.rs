@@ -13,19 +13,19 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     let before = scene.freeze_tree();
     scene.commit("second", &[("a.zk", TREE), ("readme", "new")]);
-    assert_snapshot!(scene.said(&["sync"]), @r"
+    assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.freeze_tree(), before);
     let all = scene.freeze();
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <second short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
     assert_eq!(
         scene.freeze(),
@@ -42,7 +42,7 @@ fn a_repair_of_an_equal_tree_writes_nothing() {
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted.
+    Synced to <first short>: 0 created, 0 changed, 0 deleted (branch main).
     ");
     assert_eq!(scene.freeze(), before);
 }
@@ -81,7 +81,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     + /b
         + n = 3
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     ");
     assert_eq!(scene.freeze(), before);
 }
@@ -108,12 +108,12 @@ fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
     scene.commit("first", &[("a.zk", text)]);
     let before = scene.freeze_tree();
     assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
-    assert_snapshot!(scene.said(&["sync"]), @r"
+    assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: 127
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_eq!(
@@ -138,7 +138,7 @@ fn properties_of_hosts_and_hosts_themselves_stay() {
     + /a
     + /a/c
     + /b
-    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(
         scene.session.json("/hosts"),
@@ -188,7 +188,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     note: /a/b is kept: it contains ephemeral znodes
     note: /a/b/c/alive is kept: it is ephemeral (session 0xSESSION)
     note: /a/direct is kept: it is ephemeral (session 0xSESSION)
-    Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction (branch main).
     ");
     assert_eq!(kept(&scene), before);
     assert_eq!(scene.session.children("/a/b"), ["c"]);
@@ -210,7 +210,7 @@ fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     note: /role-locks/web is kept: agents are queued for it
-    Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.freeze_tree(), before);
 }
@@ -232,7 +232,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     note: /b, /d are no longer in the files, but are kept; `treekeeper sync --repair --prune-roots` deletes them
-    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_snapshot!(scene.printed(&["status"]), @"
@@ -262,7 +262,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     Saved 2 znodes in backup 3; `treekeeper restore 3` restores the data.
     - /b
     - /b/c
-    Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction.
+    Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main).
     ");
     assert_eq!(
         scene.session.children("/"),
@@ -284,7 +284,7 @@ fn a_version_of_false_syncs_without_convergence() {
     ~ /a
     ~ /b
     - /a/c
-    Synced to <second short>: 0 created, 2 changed, 1 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 2 changed, 1 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -299,7 +299,7 @@ fn drift_stays_until_it_is_repaired() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
     assert_eq!(scene.freeze(), drifted);
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @"
@@ -313,7 +313,7 @@ fn drift_stays_until_it_is_repaired() {
         + n = 2
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <first short>:
+    Plan for commit <first short> (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
     ");
@@ -325,7 +325,7 @@ fn drift_stays_until_it_is_repaired() {
     ~ /a
     + /a/c
     - /a/extra
-    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
+    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
     ");
     let data = |frozen: crate::support::commands::scene::Frozen| -> Vec<_> {
         frozen
@@ -366,7 +366,7 @@ fn bystanders_keep_their_counters() {
     Saved 1 znode in backup 1; `treekeeper restore 1` restores the data.
     ~ /a
     + /a/new
-    Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     scene.commit("second", &[("a.zkx", "/a\n  n = 2\n")]);
     assert_snapshot!(scene.said(&["sync"]), @"
@@ -375,7 +375,7 @@ fn bystanders_keep_their_counters() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zkx
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(state(&scene.session), before);
     assert!(

@@ -28,7 +28,7 @@ fn another_path_of_the_same_repository() {
     assert_snapshot!(scene.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short>. The live tree was not compared; use `treekeeper diff --path ./production/` or `treekeeper sync --repair --path ./production/`.
+    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff --path ./production/` or `treekeeper sync --repair --path ./production/`.
     ");
     // What was deployed is compared, not what the commit would mean here.
     assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
@@ -39,7 +39,7 @@ fn another_path_of_the_same_repository() {
     Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     ~ /app
     - /app/keep
-    Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction.
+    Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.text("/app"), r#"{"db":"staging"}"#);
     scene.refusal(&["sync", "--path", "production"], 3);
@@ -65,13 +65,13 @@ fn a_version_that_was_never_deployed() {
     INFO Importing a.zk
     ~ /a
     warning: the version had been changed manually since the last sync
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
-    Already at <next short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <next short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
     ");
 }
 

@@ -30,7 +30,7 @@ fn what_the_configuration_protects_is_not_deleted() {
     - /tmp/x
     ! /roles/web cannot be deleted: it is protected by /roles/* in [delete] of the machine configuration
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). It cannot be applied.
-    Plan for commit <less short>:
+    Plan for commit <less short> (branch main):
     A sync would be blocked now:
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
     hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
@@ -118,23 +118,17 @@ fn a_commit_without_tree_files_deletes_nothing() {
     let tree = scene.freeze_tree();
     scene.commit("empty", &[("README.md", "nothing here")]);
     let refused = scene.refusal(&["sync", "--prune-roots"], 3);
-    assert_snapshot!(refused, @r"
+    assert_snapshot!(refused, @"
     INFO VCS Version: <empty>
     INFO ZK Version: <first>
-    refused[TK1013]: the commit has no tree files, so pruning would delete everything that earlier commits defined: 2 top-level znodes
-    hint: if the files have moved, pass their directory with `--path`; to delete everything, commit files that say so, or sync without `--prune-roots`, which leaves the znodes as orphans
+    refused[TK1013]: the commit has no tree files and no mounts, but earlier commits defined 2 subtrees
+    hint: to follow a move, add `--path NEW --adopt` and set `git.path`; to define nothing on purpose, commit an empty `.zk` file
     ");
     assert_eq!(
         scene.refusal(&["sync", "--prune-roots", "--allow-delete", "100"], 3),
         refused
     );
-    assert_snapshot!(scene.said(&["sync"]), @"
-    INFO VCS Version: <empty>
-    INFO ZK Version: <first>
-    INFO Version mismatch detected, resyncing
-    note: /roles, /tmp are no longer in the files, but are kept; `treekeeper sync --repair --prune-roots` deletes them
-    Synced to <empty short>: 0 created, 0 changed, 0 deleted in 1 transaction.
-    ");
+    assert_eq!(scene.refusal(&["sync"], 3), refused);
     assert_eq!(scene.freeze_tree(), tree);
 }
 
@@ -142,11 +136,11 @@ fn a_commit_without_tree_files_deletes_nothing() {
 fn a_directory_that_is_not_there_deletes_nothing() {
     let scene = Scene::synced(&[("a.zk", ALL)]);
     scene.commit("second", &[("a.zk", LESS)]);
-    assert_snapshot!(scene.refusal(&["sync", "--path", "trees", "--prune-roots"], 1), @r"
+    assert_snapshot!(scene.refusal(&["sync", "--path", "trees", "--prune-roots"], 1), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
-    error[TK1206]: directory trees is not in commit <second>
-    hint: set the directory of the tree files with --path
+    error[TK1206]: directory trees is not in commit <second>; tree files or mounts are in .
+    hint: correct `--path`; to follow a move, sync with `--path . --adopt` and set `git.path`
     ");
 }
 
@@ -201,7 +195,7 @@ fn protected_znodes_of_an_application_hold_up_no_sync() {
     INFO Importing a.zk
     ~ /a
     note: 5 znodes are kept, such as /a/queue/job0: they are protected, and no tree file defined them
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
     assert_eq!(scene.session.children("/a/queue").len(), 5);
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);

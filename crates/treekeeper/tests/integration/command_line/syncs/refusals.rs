@@ -101,7 +101,7 @@ fn all_stop() {
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <next short>:
+    Plan for commit <next short> (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped since TIME, by a host or by hand
     hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
@@ -113,7 +113,7 @@ fn all_stop() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     ");
 }
 
@@ -233,7 +233,7 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <next short>:
+    Plan for commit <next short> (branch main):
     A sync would be blocked now:
       - [TK1002] host alpha has not converged (no version -> <first>)
       - [TK1002] host gamma has not converged (7 -> <first>)
@@ -394,7 +394,7 @@ fn pruning_at_an_equal_version_says_why_nothing_went() {
     assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
-    Already at <less short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair --prune-roots`.
+    Already at <less short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair --prune-roots`.
     hint: this commit is already deployed, so nothing was pruned: add `--repair`
     ");
     scene.said(&["sync", "--prune-roots", "--repair"]);

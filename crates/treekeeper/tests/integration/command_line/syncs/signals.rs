@@ -188,7 +188,7 @@ fn a_transaction_in_flight_is_finished() {
     );
     assert_snapshot!(said, @"
     + /a
-    Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction.
+    Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction (branch main).
     SIGTERM arrived after the operation had finished; nothing is left for the next sync.
     ");
 }

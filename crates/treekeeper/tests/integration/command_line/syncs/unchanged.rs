@@ -74,7 +74,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     let plan = scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(0));
     assert_snapshot!(plan, @r#"
     Nothing to change: 1 znode is in sync.
-    Plan for commit <readme short>:
+    Plan for commit <readme short> (branch main):
     <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = "tree").
     "#);
     let json: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");

@@ -17,7 +17,7 @@ fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {
     assert_eq!(shop.node().requests, [""; 0]);
     assert_snapshot!(shop.said("sync", 0), @"
     ~ /configs/shop/solrconfig.xml
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
     Reloaded the collection shop.
     ");
     assert_eq!(
@@ -59,7 +59,7 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
         let bad = shop.commit("bad", BAD);
         insta::allow_duplicates! { assert_snapshot!(shop.said("sync", 9), @"
         ~ /configs/shop/solrconfig.xml
-        Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction.
+        Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
         Reloaded the collection shop.
         error[TK1027]: <bad short> failed and was rolled back to <first short>: Solr refused to reload shop: Error loading class 'solr.SerchHandler'

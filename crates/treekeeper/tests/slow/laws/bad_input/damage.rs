@@ -35,7 +35,7 @@ fn damaged_replies_end_no_sync_in_a_panic_or_a_hang() {
 fn server(repository: &Repository) -> Server {
     let server = Server::start(ServerOptions::default()).expect("a free loopback port");
     let honest = Treekeeper::new(&server.connect_string(), repository.path());
-    honest.run(&["sync", "--branch", "old"]).expect(0);
+    honest.run(&["sync", "--revision", "old"]).expect(0);
     server
 }
 

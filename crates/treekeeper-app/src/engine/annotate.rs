@@ -1,0 +1,57 @@
+//! Completes a receipt with facts about the files that the operation did not read.
+
+use treekeeper_core::gate::Blocker;
+use treekeeper_core::layer::unmounted_warning;
+use treekeeper_core::model::{ClusterVersion, Revision};
+use treekeeper_core::operation::{Outcome, Receipt};
+
+use crate::git::{EntryChange, Mirror, is_tree_file};
+
+/// Returns whether [`annotate`] has anything to look up.
+pub(super) fn needs_annotation(receipt: &Receipt) -> bool {
+    let has_lost_files =
+        receipt.sources.is_empty() && matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Planned);
+    receipt.revision.is_some() && (has_lost_files || base_of_plan(receipt).is_some())
+}
+
+/// Adds where lost files went, and warns of added files that no mount covers.
+pub(super) fn annotate(receipt: &mut Receipt, mirror: &Mirror) {
+    let Some(revision) = receipt.revision.clone() else {
+        return;
+    };
+
+    let blockers = match &mut receipt.outcome {
+        Outcome::Refused(blockers) => blockers,
+        _ => &mut receipt.blockers,
+    };
+    for blocker in blockers {
+        if let Blocker::NoFiles { moved_to, .. } = blocker {
+            *moved_to = mirror.other_tree_directories(&revision);
+        }
+    }
+
+    if let Some(changes) = base_of_plan(receipt).and_then(|base| mirror.changes(&base, &revision)) {
+        let changes = mirror.in_directory(&changes);
+        let added = changes
+            .iter()
+            .filter(|change| change.how == EntryChange::Added)
+            .map(|change| change.entry.text());
+        let warning = unmounted_warning(&Vec::from_iter(mounted(receipt)), added);
+        receipt.warnings.extend(warning);
+    }
+}
+
+/// Returns the deployed commit, if the receipt is the plan of another commit with mounts.
+fn base_of_plan(receipt: &Receipt) -> Option<Revision> {
+    let base = receipt.from.as_ref().and_then(ClusterVersion::revision)?;
+    let is_plan = matches!(receipt.outcome, Outcome::Planned) && receipt.revision.as_ref() != Some(&base);
+    (is_plan && mounted(receipt).next().is_some()).then_some(base)
+}
+
+fn mounted(receipt: &Receipt) -> impl Iterator<Item = &str> {
+    receipt
+        .sources
+        .iter()
+        .map(String::as_str)
+        .filter(|name| !is_tree_file(name.as_bytes()))
+}

@@ -1,0 +1,183 @@
+//! Finds the live configsets that a repository already holds, so that `init` makes no second copy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::{AdoptedSubtree, ExistingDirectory, System};
+use crate::model::protect::Glob;
+use crate::model::{NODE_DATA_FILE, SOLR_DATA_FILE, SharedBytes, ZnodePath, listed, printable};
+
+const NAMED_MAX: usize = 3;
+
+/// The files below a directory, by their relative paths.
+pub type DirectoryContents = BTreeMap<String, SharedBytes>;
+
+/// How a directory differs from a live configset.
+struct Comparison {
+    directory: ExistingDirectory,
+    /// The data of znodes with children, which a repository rarely has.
+    missing_data: Vec<(String, SharedBytes)>,
+    differing: Vec<String>,
+}
+
+/// Gives each configset that equals one of the `directories` its own subtree; returns warnings about similar ones.
+pub fn mount_existing(
+    roots: &mut Vec<AdoptedSubtree>,
+    directories: &BTreeMap<String, DirectoryContents>,
+) -> Vec<String> {
+    let mut mounted = Vec::new();
+    let mut warnings = Vec::new();
+    for root in roots.iter_mut().filter(|root| root.system == System::Solr) {
+        let configsets = configsets(root);
+        let secrets = root.secrets.iter().map(|secret| secret.path.as_str());
+        let ignored: Vec<Glob> = root
+            .ignored
+            .iter()
+            .map(|skipped| skipped.path.as_str())
+            .chain(secrets)
+            .flat_map(Glob::parse)
+            .collect();
+
+        for (name, live) in &configsets {
+            let path = root.path.join(name);
+            let candidates = candidates(name, &configsets, directories).into_iter();
+            let mut compared: Vec<Comparison> = candidates
+                .map(|directory| compare(&path, live, directory, &directories[directory], &ignored))
+                .collect();
+            compared.sort_by_key(|comparison| comparison.differing.len());
+
+            let equal = compared
+                .iter()
+                .filter(|comparison| comparison.differing.is_empty())
+                .count();
+            let Some(best) = compared.into_iter().next() else {
+                continue;
+            };
+            if equal == 1 && best.directory.path != "." {
+                mounted.push(split_off(root, path, live, best));
+            } else if best.differing.len() < live.len() || is_named(&best.directory.path, name) {
+                warnings.push(copy_warning(&path, &best));
+            }
+        }
+    }
+    roots.extend(mounted);
+    warnings
+}
+
+/// Returns whether no znode has a name that `directory_files` would interpret.
+pub(super) fn allows_directory_files<'a>(mut files: impl Iterator<Item = &'a String>) -> bool {
+    files.all(|file| !file.is_empty() && !crate::layer::is_directory_file(file))
+}
+
+fn configsets(root: &AdoptedSubtree) -> BTreeMap<String, DirectoryContents> {
+    let mut configsets = BTreeMap::<String, DirectoryContents>::new();
+    for (file, data) in &root.files {
+        if let Some((name, rest)) = file.split_once('/') {
+            configsets
+                .entry(name.to_owned())
+                .or_default()
+                .insert(rest.to_owned(), data.clone());
+        }
+    }
+    configsets
+}
+
+fn is_named(directory: &str, configset: &str) -> bool {
+    directory.split('/').any(|name| name == configset)
+}
+
+/// Returns the directories that can be the source of a configset. Configsets often begin as copies, so names come first.
+fn candidates<'a>(
+    name: &str,
+    configsets: &BTreeMap<String, DirectoryContents>,
+    directories: &'a BTreeMap<String, DirectoryContents>,
+) -> Vec<&'a String> {
+    let named: Vec<&String> = directories
+        .keys()
+        .filter(|directory| is_named(directory, name))
+        .collect();
+    if !named.is_empty() || name == "_default" || name.ends_with(".AUTOCREATED") {
+        return named;
+    }
+    directories
+        .keys()
+        .filter(|directory| !configsets.keys().any(|other| is_named(directory, other)))
+        .collect()
+}
+
+fn compare(
+    configset: &ZnodePath,
+    live: &DirectoryContents,
+    directory: &str,
+    files: &DirectoryContents,
+    ignored: &[Glob],
+) -> Comparison {
+    let directory_files = allows_directory_files(live.keys());
+    let mut unmatched = live.clone();
+    let mut ignore = Vec::new();
+    let mut differing = Vec::new();
+    for (file, data) in files {
+        let name = match file.strip_suffix(SOLR_DATA_FILE) {
+            Some(above) if directory_files => format!("{above}{NODE_DATA_FILE}"),
+            _ => file.clone(),
+        };
+        let is_hidden = !name.ends_with(NODE_DATA_FILE) && file.split('/').any(|part| part.starts_with('.'));
+        match unmatched.remove(&name) {
+            Some(found) if found == *data => {}
+            None if ignored.iter().any(|glob| glob.matches(&configset.join(file))) => {}
+            None if is_hidden => ignore.push(format!("/{file}")),
+            _ => differing.push(file.clone()),
+        }
+    }
+
+    let (missing_data, missing): (Vec<_>, Vec<_>) = unmatched
+        .into_iter()
+        .partition(|(file, _)| file.ends_with(NODE_DATA_FILE));
+    differing.extend(missing.into_iter().map(|(file, _)| file));
+    Comparison {
+        directory: ExistingDirectory {
+            path: directory.to_owned(),
+            ignore,
+            directory_files,
+        },
+        missing_data,
+        differing,
+    }
+}
+
+/// Moves a configset out of the subtree of all configsets.
+fn split_off(
+    root: &mut AdoptedSubtree,
+    path: ZnodePath,
+    live: &DirectoryContents,
+    found: Comparison,
+) -> AdoptedSubtree {
+    let below: BTreeSet<&Path> = live.keys().flat_map(|file| Path::new(file).ancestors()).collect();
+    let znodes = below
+        .iter()
+        .filter(|path| !path.ends_with(NODE_DATA_FILE))
+        .count();
+    root.znodes -= znodes;
+    root.files
+        .retain(|(file, _)| !Path::new(file).starts_with(path.name()));
+    AdoptedSubtree {
+        znodes,
+        files: found.missing_data,
+        existing: Some(found.directory),
+        ..AdoptedSubtree::new(path, System::Solr)
+    }
+}
+
+fn copy_warning(configset: &ZnodePath, nearest: &Comparison) -> String {
+    let directory = &nearest.directory.path;
+    let why = match nearest.differing.as_slice() {
+        [] if directory == "." => "is the top of the repository".to_owned(),
+        [] => "is not the only directory with its files".to_owned(),
+        files => format!("differs from it in {}", listed(files, NAMED_MAX)),
+    };
+    let warning = format!(
+        "{configset} was copied, because {directory} {why}; edits of {directory} do not reach it until you mount that \
+         and delete the copy"
+    );
+    printable(&warning).into_owned()
+}

@@ -1,0 +1,111 @@
+//! The branch and the directory from which a commit is read, both of which can change between commits.
+
+use std::sync::Arc;
+
+use super::{Operation, Request, Scope};
+use crate::gate::Blocker;
+use crate::model::cluster::{ClusterState, Meaning};
+use crate::model::{Intent, Layers, Revision, history};
+
+impl Operation {
+    /// Returns whether the commit is from another branch than the cluster has recorded.
+    pub(super) fn changes_branch(&self) -> bool {
+        let recorded = self.cluster.state.state().and_then(|state| state.branch.as_ref());
+        let ours = self
+            .commit
+            .target
+            .as_ref()
+            .and_then(|target| target.branch.as_ref());
+        recorded
+            .zip(ours)
+            .is_some_and(|(recorded, ours)| *recorded != ours.name)
+    }
+
+    /// Returns the directory from which the target was deployed, if it lies before a move of the files.
+    pub(super) fn former_path(&self) -> Option<String> {
+        let state = self.cluster.state.state()?;
+        let target = self.target();
+        if state.other_meaning(&target.meaning).is_some() {
+            return None;
+        }
+
+        let path = if state.to.as_ref().or(state.commit.as_ref()) == Some(&target.revision) {
+            &state.meaning.as_ref()?.path
+        } else {
+            history::path_of(&self.options.admission.history, target.revision.as_str())?
+        };
+        (path != target.meaning.path).then(|| path.to_owned())
+    }
+
+    /// Returns the settings with which the target is read.
+    pub(super) fn target_meaning(&self) -> Meaning {
+        let configured = &self.target().meaning;
+        configured.at(self.commit.former_path.as_ref().unwrap_or(&configured.path))
+    }
+
+    /// Returns the directory of the deployed commit, if the settings differ in nothing else.
+    pub(super) fn moved_from(&self) -> Option<&str> {
+        let recorded = self.cluster.state.state()?.meaning.as_ref()?;
+        let target = self.target();
+        let has_moved = *recorded != target.meaning && *recorded == target.meaning.at(&recorded.path);
+        let is_other_commit = self.cluster.current()? != target.revision;
+        (has_moved && is_other_commit && !self.cluster.state.is_applying()).then_some(&recorded.path)
+    }
+
+    /// Returns the request for the files of a commit, in the directory that they had then.
+    pub(super) fn files_request(&self, revision: Revision, prefetch: Scope) -> Request {
+        let path = if revision == self.target().revision {
+            self.commit.former_path.clone()
+        } else if [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone())) {
+            self.moved_from().map(str::to_owned)
+        } else {
+            None
+        };
+
+        let mut rules = self.options.rules.clone();
+        if let Some(path) = &path {
+            rules.layers = Layers::of_path(path);
+        }
+        Request::ReadFiles {
+            revision,
+            path,
+            rules: Arc::new(rules),
+            prefetch,
+        }
+    }
+
+    /// Records the target's branch and directory.
+    pub(super) fn note_source(&self, state: &mut ClusterState) {
+        let target = self.target();
+        if let Some(branch) = &target.branch {
+            state.branch = Some(branch.name.clone());
+        }
+
+        let meaning = Some(self.target_meaning());
+        if state.meaning != meaning {
+            state.configured_path = self
+                .commit
+                .former_path
+                .is_some()
+                .then(|| target.meaning.path.clone());
+            state.meaning = meaning;
+        }
+    }
+
+    /// Refuses a commit that has lost all its tree files and mounts.
+    pub(super) fn lost_files(&self) -> Option<Blocker> {
+        // Older releases have deployed such commits.
+        let policy = &self.options.policy;
+        let is_known = policy.intent == Intent::Rollback
+            || self.cluster.current().as_ref() == Some(&self.target().revision);
+        if !self.files.names.is_empty() || (is_known && !policy.grants.prune_roots) {
+            return None;
+        }
+
+        let roots = self.possible_orphans().len();
+        (roots > 0).then_some(Blocker::NoFiles {
+            roots,
+            moved_to: Vec::new(),
+        })
+    }
+}

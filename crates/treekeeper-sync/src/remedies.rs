@@ -108,14 +108,15 @@ None => format!("the cluster's branch is gone; restore it, or add {switch}"),
              leave it, or `--on-drift overwrite` to revert it"
                 .to_owned()
         }
-        (LiftBlocker::Conflict(path), _) => conflict(path, "run `treekeeper capture --take-live PATH` in a clone and commit"),
-        (LiftBlocker::FirstConflict(path), _) => conflict(path, "copy it into the repository and commit"),
+        (LiftBlocker::Conflict(paths), _) => conflict(paths, "run `treekeeper capture --take-live PATH` in a clone and commit"),
+        (LiftBlocker::FirstConflict(paths), _) => conflict(paths, "copy it into the repository and commit"),
         (LiftBlocker::Backup, _) => {
             "raise `bytes_max` in [backup] or allow writing to /treekeeper/backups; an admin can sync without a backup: \
              `treekeeper sync --no-backup`, with `--repair` for a heal"
                 .to_owned()
         }
         (LiftBlocker::FailedCommit, _) => "push a fix, or deploy this commit again with `treekeeper sync --force`".to_owned(),
+        (LiftBlocker::Rejected(commit), _) => format!("push a fix; if the commit was not at fault, `treekeeper retry {commit:.12}` gives it another chance"),
         (LiftBlocker::Promotion(skipped), _) => promotion(skipped.as_ref()),
         (LiftBlocker::OutsideStages, _) => "use the configuration that has the stages, or skip their gates with `treekeeper sync --outside-stages`".to_owned(),
         (LiftBlocker::UnreadStops(cluster), _) => format!("in {cluster}, grant read permission on {PAUSES_PATH}; if it is \
@@ -184,11 +185,23 @@ fn promotion(skipped: Option<&(String, Revision)>) -> String {
     )
 }
 
-fn conflict(path: &crate::model::ZnodePath, keep: &str) -> String {
-    let hint = format!(
-        "to keep the live value, {keep}; to let git win, with a backup, run `treekeeper sync --overwrite PATH`"
-    );
-    hint.replace("PATH", &shell_word(&printable(path.as_str())))
+fn conflict(paths: &[ZnodePath], keep: &str) -> String {
+    let words: Vec<String> = paths
+        .iter()
+        .map(|path| shell_word(&printable(path.as_str())))
+        .collect();
+    if words.len() > CONFLICTS_NAMED_MAX {
+        return format!(
+            "to keep all live values, {}; to let git win everywhere and revert all other drift, with a backup, \
+             run `treekeeper sync --on-drift overwrite`",
+            keep.replace(" PATH", "")
+        );
+    }
+    format!(
+        "to keep the live value, {}; to let git win, with a backup, run `treekeeper sync --overwrite {}`",
+        keep.replace("PATH", &words.join(" ")),
+        words.join(" --overwrite ")
+    )
 }
 
 fn configset_in_use(name: &str, command: Command) -> String {
@@ -252,6 +265,8 @@ fn delete_budget(planned: usize, command: Command) -> String {
 
 /// The most top-level znodes that a hint names individually.
 const TAKEN_OVER_MAX: usize = 5;
+/// The most conflicts that a hint lists.
+const CONFLICTS_NAMED_MAX: usize = 50;
 
 fn first_sync(roots: &[ZnodePath], command: Command) -> String {
     let name = |root: &ZnodePath| printable(root.as_str()).into_owned();

@@ -154,7 +154,16 @@ fn clear(
 
     // The stage chooses the commit, and limits how many clusters take it at once.
     let mut target = target::choose(request, trigger, evidence)?;
-    if request.mode == Mode::Apply
+    if request.grants.force
+        && evidence
+            .fleet()
+            .is_some_and(|(_, member)| member.is_stopped_by_failure())
+    {
+        // The queue protects healthy clusters, and this one needs its fix first.
+        if let Some(target) = &mut target {
+            target.wait.take_if(|wait| matches!(wait, Wait::Turn { .. }));
+        }
+    } else if request.mode == Mode::Apply
         && let Some(SyncTarget {
             commit,
             wait: wait @ None,
@@ -247,6 +256,11 @@ fn withheld(SyncTarget { commit, wait }: &SyncTarget, rules: &ServiceRules) -> O
 fn remedy(wait: &Wait, promotion: Option<(String, Revision)>) -> LiftBlocker {
     match wait {
         Wait::UnreadStops { cluster, .. } => LiftBlocker::UnreadStops(cluster.clone()),
+        Wait::Rejected(_) => promotion.map_or(LiftBlocker::Promotion(None), |(_, commit)| {
+            LiftBlocker::Rejected(commit)
+        }),
+        // A promotion does not skip these.
+        Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::Stopped { .. } => LiftBlocker::Promotion(None),
         _ => LiftBlocker::Promotion(promotion),
     }
 }

@@ -145,6 +145,16 @@ impl ClusterHealth {
 }
 
 impl Member {
+    /// Returns whether the cluster is stopped, and still has a commit that failed there.
+    pub fn is_stopped_by_failure(&self) -> bool {
+        let has_failed = self
+            .standing
+            .ledger
+            .current_verdict()
+            .is_some_and(|verdict| verdict.state == VerdictState::Failed);
+        has_failed && matches!(self.standing.trouble, Some((ClusterBlocker::Stopped, _)))
+    }
+
     /// Records the state that was observed.
     pub fn note_health(&mut self, health: &Observed<ClusterHealth>) {
         self.unavailable = health

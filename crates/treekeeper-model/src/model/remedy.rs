@@ -68,10 +68,10 @@ pub enum LiftBlocker {
     FirstSync(Vec<ZnodePath>),
     /// Drift under `on_drift = "refuse"`.
     Drift,
-    /// Conflicts under `on_drift = "never-overwrite"`, the first at this znode.
-    Conflict(ZnodePath),
+    /// Conflicts under `on_drift = "never-overwrite"` at these znodes.
+    Conflict(Vec<ZnodePath>),
     /// Such conflicts without a deployed commit, which `capture` needs.
-    FirstConflict(ZnodePath),
+    FirstConflict(Vec<ZnodePath>),
     /// A backup that a daemon cannot make.
     Backup,
     /// A configset that a Solr collection uses.
@@ -84,6 +84,8 @@ pub enum LiftBlocker {
     Veto,
     /// The commit has failed in this cluster.
     FailedCommit,
+    /// A commit that has failed, or was rejected, in a stage.
+    Rejected(crate::model::Revision),
     /// The stage may not deploy the commit yet.
     Promotion(Option<(String, super::Revision)>),
     /// The cluster belongs to a stage that the configuration lacks.

@@ -20,11 +20,10 @@ pub struct Conflicts {
 
 impl Conflicts {
     pub(super) fn lift(&self) -> LiftBlocker {
-        let first = self.paths.first().cloned().unwrap_or_else(ZnodePath::root);
         if self.has_deployed {
-            LiftBlocker::Conflict(first)
+            LiftBlocker::Conflict(self.paths.clone())
         } else {
-            LiftBlocker::FirstConflict(first)
+            LiftBlocker::FirstConflict(self.paths.clone())
         }
     }
 }

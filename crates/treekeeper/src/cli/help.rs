@@ -11,13 +11,45 @@ use super::global::Global;
 /// The last line of each command's help.
 const ELSEWHERE: &str = "Options of every command, such as --zookeeper and --url: treekeeper help options";
 
+/// The commands that the program's help describes; it only names the others.
+const MAIN_COMMANDS: &str = "init validate plan sync status diff serve demo";
+
+/// The headings of `--help`, with their flags.
+const HEADINGS: [(&str, &str); 5] = [
+    ("Preview", "dry-run check format full show-secrets"),
+    (
+        "Drift",
+        "repair on-drift overwrite no-backup drift rescan stale-max",
+    ),
+    ("Waiting", "lock-wait wait wait-timeout"),
+    (
+        "Overrides",
+        "force allow-delete take-over allow-rewind adopt prune-roots remove-configset allow-reindex \
+         drop-reload outside-stages",
+    ),
+    ("Server", "server token-file server-ca no-wait"),
+];
+
+/// The commands with many flags, and those of them that `-h` shows.
+const EVERYDAY_FLAGS: [(&str, &str); 6] = [
+    ("plan", "worktree revision out exit-code format"),
+    ("sync", "dry-run revision repair reason wait"),
+    ("apply", "reason lock-wait"),
+    ("rollback", "dry-run force stage all reason"),
+    ("serve", "listen poll sync drift tokens"),
+    ("export", "layout mount output snapshot"),
+];
+
+/// The flags that no `-h` shows.
+const RARE_FLAGS: &str = "token-file server-ca no-wait";
+
 /// Parses the command line of this process.
 ///
 /// # Errors
 /// A usage error, or the requested help text.
 pub fn read() -> Result<Arguments, clap::Error> {
     let line: Vec<OsString> = std::env::args_os().collect();
-    if let Some(page) = options(&line) {
+    if let Some(page) = topic(&line) {
         return Err(page);
     }
 
@@ -28,59 +60,159 @@ pub fn read() -> Result<Arguments, clap::Error> {
     Arguments::from_arg_matches(&matches)
 }
 
-/// Returns the clap command with the customized help texts.
+/// Returns the command line with its help texts.
 pub fn program() -> Command {
     let program = Arguments::command();
-    let (groups, header) = (groups(&program), *program.get_styles().get_header());
-    let program = program.help_template(format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{header}Options:{header:#}\n{{options}}{{after-help}}"
-    ));
-    noted(program.mut_args(|option| {
-        let is_global = option.is_global_set();
-        option.hide(is_global)
-    }))
+    let header = *program.get_styles().get_header();
+    let mut overview = group(&program, "Main commands", MAIN_COMMANDS);
+    overview += &format!("{header}More commands{header:#} (described by `treekeeper help commands`):\n");
+    for (title, names) in GROUPS {
+        let others: Vec<&str> = names
+            .split(' ')
+            .filter(|name| !is_listed(MAIN_COMMANDS, name))
+            .collect();
+        overview += &format!("  {title:<16}  {}\n", others.join(" "));
+    }
+    with_commands(program, &(overview + "\n"))
 }
 
-/// Returns the commands of this build by group, one line each.
-fn groups(program: &Command) -> String {
-    let (header, literal) = (
-        program.get_styles().get_header(),
-        program.get_styles().get_literal(),
-    );
+/// Gives the program a help text with this list of commands, and hides the global options everywhere.
+fn with_commands(program: Command, commands: &str) -> Command {
+    let header = *program.get_styles().get_header();
+    let note = closing_note(&program);
+    program
+.help_template(format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}{header}Options:{header:#}\n{{options}}{{after-help}}"))
+.after_help(note)
+.mut_args(|option| { let is_global = option.is_global_set(); option.hide(is_global) })
+.mut_subcommands(arranged)
+}
+
+/// Lists commands with their descriptions.
+fn group(program: &Command, title: &str, names: &str) -> String {
+    let header = program.get_styles().get_header();
+    let literal = program.get_styles().get_literal();
     let line = |name: &str| {
         let about = program.find_subcommand(name)?.get_about()?;
         Some(format!("  {literal}{name:<11}{literal:#}  {about}\n"))
     };
-    let group = |(title, names): (&str, &str)| {
-        let lines: String = names.split(' ').filter_map(line).collect();
-        format!("{header}{title}:{header:#}\n{lines}\n")
-    };
-    GROUPS.map(group).concat()
+    let lines: String = names.split(' ').filter_map(line).collect();
+    format!("{header}{title}:{header:#}\n{lines}\n")
 }
 
-/// Adds a pointer to the global options to the help of a command and its subcommands.
-fn noted(command: Command) -> Command {
-    let note = match command.get_after_help() {
+/// Puts a command's flags under headings, and leaves its rare flags and its examples to `--help`.
+fn arranged(command: Command) -> Command {
+    let everyday = EVERYDAY_FLAGS
+        .iter()
+        .find(|(name, _)| *name == command.get_name());
+    let command = command.mut_args(|option| {
+        let Some(flag) = option.get_long() else {
+            return option;
+        };
+        let is_rare = match everyday {
+            Some((_, shown)) => !is_listed(shown, flag),
+            None => is_listed(RARE_FLAGS, flag),
+        };
+        // A few flags need no headings.
+        let heading = everyday.and(HEADINGS.iter().find(|(_, flags)| is_listed(flags, flag)));
+        option
+            .hide_short_help(is_rare)
+            .help_heading(heading.map(|(title, _)| *title))
+    });
+
+    let note = closing_note(&command);
+    command
+        .after_help(ELSEWHERE)
+        .after_long_help(note)
+        .mut_subcommands(arranged)
+}
+
+/// Returns a command's examples, and where to find the global options.
+fn closing_note(command: &Command) -> String {
+    match command.get_after_help() {
         Some(own) => format!("{own}\n\n{ELSEWHERE}"),
         None => ELSEWHERE.to_owned(),
-    };
-    command.after_help(note).mut_subcommands(noted)
+    }
 }
 
-/// Returns the help for the global options, if the command line requests it.
-fn options(line: &[OsString]) -> Option<clap::Error> {
-    let is_asked = matches!(line, [_, help, options] if help == "help" && options == "options");
-    let page = Command::new("treekeeper")
-        .about("Options of every command; they can come before or after the command name")
-        .override_usage("treekeeper [OPTIONS] <COMMAND>")
-        .disable_version_flag(true);
-    let asked = is_asked.then(|| Global::augment_args(page).try_get_matches_from(["treekeeper", "--help"]));
-    asked?.err()
+fn is_listed(list: &str, name: &str) -> bool {
+    list.split(' ').any(|listed| listed == name)
+}
+
+/// Returns the page that `help options` or `help commands` asks for.
+fn topic(line: &[OsString]) -> Option<clap::Error> {
+    let [_, help, topic] = line else {
+        return None;
+    };
+    let page = match (help.to_str()?, topic.to_str()?) {
+        ("help", "options") => Global::augment_args(
+            Command::new("treekeeper")
+                .about("Options of every command; they can come before or after the command name")
+                .override_usage("treekeeper [OPTIONS] <COMMAND>")
+                .disable_version_flag(true),
+        ),
+        ("help", "commands") => {
+            let program = Arguments::command();
+            let groups = GROUPS.map(|(title, names)| group(&program, title, names));
+            with_commands(program, &groups.concat())
+        }
+        _ => return None,
+    };
+    page.try_get_matches_from(["treekeeper", "--help"]).err()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_help_is_short_and_examples_fit_into_80_columns() {
+        let mut program = program().term_width(80);
+        program.build();
+        assert!(program.render_help().to_string().lines().count() <= 35);
+
+        let mut faults = Vec::new();
+        let mut commands: Vec<Command> = program
+            .get_subcommands()
+            .filter(|command| command.get_name() != "help")
+            .cloned()
+            .collect();
+        while let Some(mut command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            let short = command.render_help().to_string();
+            if short.lines().count() > 25 {
+                faults.push(short);
+            }
+            let examples = command
+                .get_after_long_help()
+                .map(ToString::to_string)
+                .unwrap_or_default();
+            faults.extend(
+                examples
+                    .lines()
+                    .filter(|line| line.starts_with(' ') && line.len() > 80)
+                    .map(str::to_owned),
+            );
+        }
+        assert!(faults.is_empty(), "{}", faults.join("\n"));
+    }
+
+    #[test]
+    fn every_everyday_flag_exists() {
+        let program = Arguments::command();
+        for (name, flags) in EVERYDAY_FLAGS {
+            // A build without the daemon has no `serve`.
+            for command in program
+                .get_subcommands()
+                .filter(|command| command.get_name() == name)
+            {
+                let known: Vec<&str> = command
+                    .get_arguments()
+                    .filter_map(|option| option.get_long())
+                    .collect();
+                assert!(flags.split(' ').all(|flag| known.contains(&flag)), "{name}");
+            }
+        }
+    }
 
     #[test]
     fn every_command_is_in_one_group_on_a_short_line() {

@@ -7,6 +7,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_core::report::problem::Kind;
 
 use super::action::ActionArgs;
 use super::client::show;
@@ -44,7 +45,16 @@ impl FleetSelectionArgs {
         action: Action,
     ) -> Result<Exit, Problem> {
         if !self.is_set(global)? {
-            return options.run(global, server, action);
+            return options.run(global, server, action).map_err(|problem| {
+                let is_ambiguous = || {
+                    global.cluster().is_none() && global.fleet().is_ok_and(|fleet| fleet.members().len() > 1)
+                };
+                if problem.kind == Kind::Usage && is_ambiguous() {
+                    problem.with_hint("`--stage NAME` acts on a stage, and `--all` on every cluster")
+                } else {
+                    problem
+                }
+            });
         }
         check_action(&action)?;
         let (stage, waits) = (self.stage.as_deref(), options.waits(server)?);

@@ -39,7 +39,16 @@ fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
 
 #[test]
 fn every_command_of_the_tutorial_does_what_the_page_says() {
-    play(&format!("{MANUAL}/tutorial.md"), &mut Desk::new(), 6);
+    let mut desk = Desk::new();
+    desk.home = desk.repository.place("empty-home");
+    desk.directory.clone_from(&desk.home);
+    std::fs::create_dir(&desk.home).unwrap();
+    let free = std::net::TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    desk.names.push(("127.0.0.1:2182", free.to_string()));
+    play(&format!("{MANUAL}/tutorial.md"), &mut desk, 6);
 }
 
 #[test]

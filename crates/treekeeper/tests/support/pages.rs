@@ -234,7 +234,7 @@ impl Desk {
 impl Drop for Desk {
     /// Ends the daemons that a broken page has left running.
     fn drop(&mut self) {
-        for file in ["serve.pid", "agents.pid"] {
+        for file in ["serve.pid", "agents.pid", "dev-server.pid"] {
             let ids = fs::read_to_string(self.home.join(file)).unwrap_or_default();
             for id in ids.lines() {
                 let _ = treekeeper_testkit::runner::kill().arg(id).status();

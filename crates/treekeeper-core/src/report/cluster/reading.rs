@@ -274,14 +274,8 @@ impl ReadingReport {
         &self.observation.cluster
     }
 
-    /// Returns the report's rows in a status, with the row of the `branch`. `is_behind` is whether a sync would deploy
-    /// a commit.
-    pub(crate) fn rows(
-        &self,
-        (branch, is_behind): (Option<String>, bool),
-        pauses: &[Pause],
-        now: Timestamp,
-    ) -> Vec<String> {
+    /// Returns the report's rows in a status, with the row of the `branch`.
+    pub(crate) fn rows(&self, branch: Option<String>, pauses: &[Pause], now: Timestamp) -> Vec<String> {
         let (cluster, mut lines) = (&self.observation.cluster, Vec::new());
         lines.extend(
             self.after_sync
@@ -307,7 +301,8 @@ impl ReadingReport {
             );
         }
         if cluster.deployed().is_some() {
-            let revision = cluster.current().filter(|_| is_behind || cluster.pin().is_some());
+            // Without the commit, a repair would also deploy whatever has been pushed since the last fetch.
+            let revision = cluster.current();
             lines.push(format!(
                 "drift     {}",
                 self.drift.reported(

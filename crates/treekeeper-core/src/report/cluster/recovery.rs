@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::model::cluster::{ClusterReading, FailedDeploy};
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
-use crate::model::{ClusterVersion, listed, printable, shell_word, short_version};
+use crate::model::{ClusterVersion, Revision, listed, printable, shell_word, short_version};
+use crate::promotion::Wait;
 
 /// The most hosts that a sentence names.
 const NAMED_MAX: usize = 5;
@@ -25,7 +26,7 @@ pub struct FailedDeployReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NextStep {
-    /// `sync` or `rollback`.
+    /// `sync`, `rollback`, `approve` or `wait`.
     pub action: String,
     /// The commit that the command deploys, if known.
     pub commit: Option<String>,
@@ -120,6 +121,30 @@ impl FailedDeployReport {
             .iter()
             .map(|step| format!("next      {}", step.sentence()));
         [failed].into_iter().chain(steps).collect()
+    }
+
+    /// Replaces the sync of a newer commit, if its stage would refuse it, by the step that comes first.
+    pub(crate) fn respect(&mut self, held: &Revision, wait: &Wait) {
+        let is_its_sync =
+            |step: &&mut NextStep| step.action == "sync" && step.commit.as_deref() == Some(held.as_str());
+        let Some(step) = self.next_steps.iter_mut().find(is_its_sync) else {
+            return;
+        };
+        match wait {
+            // A forced sync of a failed cluster needs no turn.
+            Wait::Turn { .. } => {}
+            Wait::Approval { stage } => {
+                step.action = "approve".to_owned();
+                step.text =
+                    format!("approve the newer commit {held:.12}, after which you can force its sync");
+                step.command = format!("treekeeper approve {stage} {held:.12}");
+            }
+            _ => {
+                step.action = "wait".to_owned();
+                step.text = format!("see what the newer commit {held:.12} is waiting for");
+                step.command = format!("treekeeper fleet --commit {held:.12}");
+            }
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use super::blockers::{Reason, reasons, reasons_with_hosts_counted, remedies};
 use super::check::ServerCheck;
 use super::follow_up;
 use crate::code::Code;
-use crate::gate::Blocker;
+use crate::gate::{Blocker, Conflicts};
 use crate::model::Revision;
 use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
 use crate::plan::saved::StaleItem;
@@ -36,6 +36,9 @@ pub struct Ending {
     pub reasons: Vec<String>,
     /// The codes of the reasons for `explain`, each once, sorted.
     pub codes: Vec<Code>,
+    /// The conflicts among the reasons.
+    #[serde(skip)]
+    pub conflicts: Option<Conflicts>,
     /// Whether unconverged hosts are the only reason.
     #[serde(skip)]
     pub waits_for_hosts: bool,
@@ -115,6 +118,7 @@ impl Ending {
             outcome: word(&receipt.outcome),
             reasons: sentences(receipt),
             codes: codes(receipt),
+            conflicts: conflicts(receipt),
             waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
             needs_another_commit: needs_another_commit(&receipt.outcome),
             warnings: [&receipt.warnings, &receipt.notes]
@@ -338,4 +342,15 @@ pub fn would_be_refused(found: &[Blocker], command: Command) -> Vec<Line> {
     }
     lines.extend(remedies(found, command).into_iter().map(Line::Hint));
     lines
+}
+
+fn conflicts(receipt: &Receipt) -> Option<Conflicts> {
+    let blockers = match &receipt.outcome {
+        Outcome::Refused(blockers) => blockers,
+        _ => &receipt.blockers,
+    };
+    blockers.iter().find_map(|blocker| match blocker {
+        Blocker::Conflict(conflicts) => Some(conflicts.clone()),
+        _ => None,
+    })
 }

@@ -440,6 +440,11 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
             ClusterCondition::Unreachable | ClusterCondition::Ungated
         )
     };
+    let stopped: Vec<&str> = clusters
+        .iter()
+        .filter(|cluster| cluster.state == ClusterCondition::Stopped)
+        .map(|cluster| cluster.name.as_str())
+        .collect();
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
     match (
         waiting_for(clusters.iter().filter(is_open)),
@@ -449,6 +454,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         (Some(open), Some(commit), _) => format!("Waiting for an approval of {commit:.12}, and for {open}"),
         (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
+        (_, _, None) if !stopped.is_empty() => format!("Stopped in {}", listed(&stopped, NAMED_MAX)),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
         (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
         _ => match stage.checked_sub(1) {

@@ -20,6 +20,7 @@ use super::recovery::{FailedDeployReport, HoldReport};
 use super::reply::SCHEMA;
 use super::times::Times;
 use crate::code::Code;
+use crate::gate::Conflicts;
 use crate::model::Revision;
 use crate::model::pauses::Pause;
 use crate::promotion::{StageEvents, Verdict};
@@ -63,6 +64,9 @@ pub struct ClusterStatus {
     pub blockers: Vec<String>,
     /// The codes of the blockers for `explain`.
     pub codes: Vec<Code>,
+    /// The conflicts among the blockers.
+    #[serde(skip)]
+    pub conflicts: Option<Conflicts>,
     /// Whether unconverged hosts are the only blocker.
     #[serde(skip)]
     pub waits_for_hosts: bool,
@@ -139,7 +143,20 @@ impl ClusterStatus {
         let (sync, health, state) = parts::judge(known);
         let (look, newest) = (known.obstacle(), known.newest.as_ref());
         let target = newest.map(|newest| newest.commit.clone());
-        let (cluster, observed_at) = known.cluster.clone().unzip();
+        let (mut cluster, observed_at) = known.cluster.clone().unzip();
+
+        let mut failed_deploy = cluster
+            .as_ref()
+            .and_then(|cluster| cluster.failed_deploy_before(target.as_deref()));
+        let of_reading = cluster
+            .as_mut()
+            .and_then(|cluster| cluster.failed_deploy.as_mut());
+        for failed in failed_deploy.iter_mut().chain(of_reading) {
+            for held in &known.held_back {
+                failed.respect(&held.commit, &held.wait);
+            }
+        }
+
         let blockers = look.map(|look| look.reasons.clone()).unwrap_or_default();
         ClusterStatus {
             schema: SCHEMA,
@@ -152,9 +169,8 @@ impl ClusterStatus {
             is_behind: known.is_behind(),
             reading: cluster.clone().map(Arc::new),
             commit: cluster.as_ref().and_then(|cluster| cluster.commit.clone()),
-            failed_deploy: cluster
-                .as_ref()
-                .and_then(|cluster| cluster.failed_deploy_before(target.as_deref())),
+            failed_deploy,
+            conflicts: look.and_then(|look| look.conflicts.clone()),
             target,
             observed: ObservationTimes {
                 cluster: observed_at.clone(),

@@ -113,6 +113,8 @@ pub struct Newest {
 pub struct HeldBack {
     pub commit: Revision,
     pub reason: String,
+    #[serde(skip)]
+    pub wait: Wait,
 }
 
 /// A long-running task of the daemon.
@@ -201,6 +203,7 @@ impl Observations {
             Some(HeldBack {
                 commit: aim.commit.clone(),
                 reason: aim.wait.as_ref()?.to_string(),
+                wait: aim.wait.clone()?,
             })
         };
         self.held_back = outlook

@@ -7,7 +7,7 @@ use strum::{IntoStaticStr, VariantArray};
 use super::observations::Observations;
 use crate::code::Code;
 use crate::model::short_version;
-use crate::promotion::{Verdict, VerdictState};
+use crate::promotion::{Verdict, VerdictState, Wait};
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::hosts::has_vanished;
 use crate::report::reading::ReadingReport;
@@ -305,7 +305,10 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
             let held = known.held_back.first()?;
             (
                 SyncReason::Waiting,
-                format!("{:.12} is not deployed yet: {}", held.commit, held.reason),
+                match held.wait {
+                    Wait::Rejected(_) => format!("{:.12} will not be deployed: {}", held.commit, held.reason),
+                    _ => format!("{:.12} is not deployed yet: {}", held.commit, held.reason),
+                },
             )
         }
     })

@@ -9,7 +9,7 @@ use crate::report::reading::ReadingReport;
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\"; \
-                                 `treekeeper capture` keeps it, and `treekeeper sync --repair` reverts it.";
+                                 `treekeeper capture` keeps it, and `treekeeper diff` shows how to revert it.";
 
 /// Returns the cluster's own sentence, or the one about its most serious fault.
 pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus) -> String {

@@ -181,7 +181,7 @@ impl ClusterStatus {
         ];
         lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
         if let Some(reading) = &self.reading {
-            lines.extend(reading.rows((self.branch_row(now), self.is_behind), &self.pauses, now));
+            lines.extend(reading.rows(self.branch_row(now), &self.pauses, now));
         }
         let held = self
             .held_back

@@ -17,7 +17,7 @@ pub(crate) struct Form {
 pub(crate) const FORMS: [Form; 8] = [
     Form { kind: ActionKind::Approve, address: "/fleet/approve", title: "Approve",
         about: "The stage deploys this commit as soon as its windows allow. The approval applies to no other commit." },
-    Form { kind: ActionKind::Promote, address: "/fleet/promote", title: "Promote",
+    Form { kind: ActionKind::Promote, address: "/fleet/promote", title: "Skip gates",
         about: "The stage deploys this commit without earlier stages, approval, windows and freezes." },
     Form { kind: ActionKind::Reject, address: "/fleet/reject", title: "Reject",
         about: "No further cluster gets this commit. No cluster is pinned, and newer commits move on as usual." },

@@ -12,12 +12,14 @@ use serde::Deserialize;
 use treekeeper_core::access::Role;
 use treekeeper_core::code::Code;
 use treekeeper_core::explain;
+use treekeeper_core::gate::Blocker;
 use treekeeper_core::model::short_version;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
 use treekeeper_core::report::reading::HostReport;
+use treekeeper_core::report::remedies::{self, Command};
 use treekeeper_core::report::status::Busy;
 use treekeeper_core::report::status::{ClusterStatus, Condition, SyncReason, capitalized};
 
@@ -68,6 +70,10 @@ struct Overview {
     answers: Vec<Note>,
     road: [DeliveryStep; 4],
     blockers: Vec<String>,
+    /// Both sides of each conflict.
+    conflict_lines: Vec<String>,
+    /// How to resolve the conflicts.
+    conflict_hint: Option<String>,
     lifts: Vec<BlockerRemedy>,
     /// The actions that are available to the caller, most useful first.
     acts: Vec<ActionForm>,
@@ -222,6 +228,22 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
+    let conflict_lines = report
+        .conflicts
+        .as_ref()
+        .map(|conflicts| conflicts.sides.clone())
+        .unwrap_or_default();
+    let reasons: Vec<String> = report
+        .blockers
+        .iter()
+        .filter(|line| !conflict_lines.contains(line))
+        .cloned()
+        .collect();
+    let remedy = report
+        .conflicts
+        .clone()
+        .map(|conflicts| Blocker::Conflict(conflicts).remedy());
+
     let (sentence, details) = headline(report);
     Overview {
         frame,
@@ -232,7 +254,9 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
         away: snapshot.away.clone().unwrap_or_default(),
         answers: Vec::new(),
         road: road(report),
-        blockers: some(&report.blockers),
+        blockers: some(&reasons),
+        conflict_lines,
+        conflict_hint: remedy.map(|remedy| capitalized(&remedies::sentence(&remedy, Command::Sync))),
         lifts: report.codes.iter().filter_map(lift).collect(),
         acts,
         drift: match &report.drift {
@@ -361,7 +385,7 @@ fn acts(report: &ClusterStatus) -> Vec<ActionForm> {
         Condition::Pending if report.sync.reason == Some(SyncReason::Waiting) => &["pause"],
         Condition::Paused => &["sync"],
         Condition::Applying => &[],
-        Condition::Blocked if report.codes.contains(&Code::PINNED) => &[],
+        Condition::Blocked if report.codes.contains(&Code::PINNED) || report.conflicts.is_some() => &[],
         Condition::Blocked | Condition::Stalled | Condition::Pending => &["sync", "pause"],
         Condition::Unhealthy => &["rollback"],
         Condition::Drifted => &["heal", "pause"],

@@ -41,6 +41,7 @@ impl RecoveryStep {
         let form = |path, name, commit| address(path, &[(name, commit), ("force", "true")]);
         let (button, address) = match (step.action.as_str(), step.commit.as_deref()) {
             ("sync", Some(commit)) => ("Deploy the fix", form("/orders/sync", "commit", commit)),
+            ("approve" | "wait", _) => ("Open the pipeline", "/fleet".to_owned()),
             ("sync", None) => ("", String::new()),
             (_, commit) => (
                 "Roll back",

@@ -17,8 +17,10 @@ use crate::cli::hints;
 use crate::cli::output::print_performed;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper plan --out plan.json      save a plan for review
-  treekeeper apply plan.json           apply exactly that plan, or nothing";
+  # Save a plan for review
+  treekeeper plan --out plan.json
+  # Apply exactly that plan, or nothing
+  treekeeper apply plan.json";
 
 /// Apply a plan that `plan --out` saved
 ///

@@ -10,8 +10,10 @@ use crate::cli::global::Global;
 use crate::cli::grant::GrantArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper approve prod 2815226f0bab --dry-run    review the plans
-  treekeeper approve prod 2815226f0bab              approve that commit";
+  # Review the plans
+  treekeeper approve prod 2815226f0bab --dry-run
+  # Approve that commit
+  treekeeper approve prod 2815226f0bab";
 
 /// Approve one commit for a stage
 ///

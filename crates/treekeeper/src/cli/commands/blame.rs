@@ -11,8 +11,10 @@ use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper blame /crm                show where the znode and its properties are defined
-  treekeeper blame /crm threads        show the commit that set a property, and the values it overrides";
+  # Show where the znode and its properties are defined
+  treekeeper blame /crm
+  # Show the commit that set a property, and the values it overrides
+  treekeeper blame /crm threads";
 
 /// Show the file, line and commit behind a znode
 #[derive(Debug, Args)]

@@ -33,8 +33,10 @@ use crate::cli::{client, output, reply, say};
 use crate::git;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper capture                  capture all drift
-  treekeeper capture /configs/shop    capture the drift of one subtree
+  # Capture all drift
+  treekeeper capture
+  # Capture the drift of one subtree
+  treekeeper capture /configs/shop
 
 Exit codes: 0 all drift was captured, 1 some drift was not captured, or an error.";
 

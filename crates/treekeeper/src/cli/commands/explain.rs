@@ -15,10 +15,14 @@ use crate::cli::reply::print_ok;
 use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper explain TK0104            explain a diagnostic and how to fix it
-  treekeeper explain delete budget     explain a blocker and how to clear it
-  treekeeper explain exit 3            explain an exit code and list its causes
-  treekeeper explain                   list all codes";
+  # Explain a diagnostic and how to fix it
+  treekeeper explain TK0104
+  # Explain a blocker and how to clear it
+  treekeeper explain delete budget
+  # Explain an exit code and list its causes
+  treekeeper explain exit 3
+  # List all codes
+  treekeeper explain";
 
 /// Explain an error code, such as TK0104
 ///

@@ -39,9 +39,12 @@ const LEFT_OUT_SHOWN_MAX: usize = 100;
 const USED_SHOWN_MAX: usize = 5;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper export /crm -o crm.zk                          export properties as a tree file
-  treekeeper export --layout files --mount /configs solr    export Solr's configsets as plain files
-  treekeeper export --acl /configs >> treekeeper.toml       export the ACLs as rules
+  # Export properties as a tree file
+  treekeeper export /crm -o crm.zk
+  # Export Solr's configsets as plain files
+  treekeeper export --layout files --mount /configs solr
+  # Export the ACLs as rules
+  treekeeper export --acl /configs >> treekeeper.toml
 
 After you commit an export, the plan is empty.";
 

@@ -20,8 +20,10 @@ use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_folded, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper fleet --commit 2815226f0bab         show where a commit is
-  treekeeper fleet --commit main --wait prod     wait until the newest commit has passed prod";
+  # Show where a commit is
+  treekeeper fleet --commit 2815226f0bab
+  # Wait until the newest commit has passed prod
+  treekeeper fleet --commit main --wait prod";
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(3_600);
 

@@ -17,9 +17,12 @@ use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper fmt trees                 format trees/*.zk and trees/*.zkx
-  treekeeper fmt --check trees         for CI: show the differences and exit with 2
-  treekeeper fmt - < a.zk              for editors: format standard input to standard output
+  # Format trees/*.zk and trees/*.zkx
+  treekeeper fmt trees
+  # For CI: show the differences and exit with 2
+  treekeeper fmt --check trees
+  # For editors: format standard input to standard output
+  treekeeper fmt - < a.zk
 
 A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are rejected, as they \
 are in a commit.";

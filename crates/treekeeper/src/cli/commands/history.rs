@@ -10,8 +10,10 @@ use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper history                   list recent deployments
-  treekeeper history show 12           show the changes of deployment 12";
+  # List recent deployments
+  treekeeper history
+  # Show the changes of deployment 12
+  treekeeper history show 12";
 
 /// List past deployments, heals and edits
 ///

@@ -12,10 +12,14 @@ use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper hosts                     list online and missing hosts
-  treekeeper hosts drain web-3         stop waiting for web-3 during maintenance
-  treekeeper hosts drain web-3 --end   put web-3 back in service
-  treekeeper hosts remove web-3        remove web-3 permanently";
+  # List online and missing hosts
+  treekeeper hosts
+  # Stop waiting for web-3 during maintenance
+  treekeeper hosts drain web-3
+  # Put web-3 back in service
+  treekeeper hosts drain web-3 --end
+  # Remove web-3 permanently
+  treekeeper hosts remove web-3";
 
 /// List the hosts and their versions; drain or remove one
 ///

@@ -18,8 +18,10 @@ use crate::cli::stdout::cannot_print;
 use crate::cli::{config_pages, say};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper man | man -l -            read the main page
-  treekeeper man pages                 write a page for each command, and treekeeper.toml(5), into pages/";
+  # Read the main page
+  treekeeper man | man -l -
+  # Write a page for each command, and treekeeper.toml(5), into pages/
+  treekeeper man pages";
 
 /// Write the manual pages
 #[derive(Debug, Args)]

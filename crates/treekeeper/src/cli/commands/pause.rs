@@ -15,10 +15,14 @@ use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper pause                             pause host deploys until the next sync
-  treekeeper pause --sync --until 2h           pause automatic syncs for two hours
-  treekeeper pause --heal /app --until 30m     pause self-healing of /app for half an hour
-  treekeeper resume --sync                     resume automatic syncs now";
+  # Pause host deploys until the next sync
+  treekeeper pause
+  # Pause automatic syncs for two hours
+  treekeeper pause --sync --until 2h
+  # Pause self-healing of /app for half an hour
+  treekeeper pause --heal /app --until 30m
+  # Resume automatic syncs now
+  treekeeper resume --sync";
 
 /// Pause host deploys, automatic syncs or self-healing
 ///

@@ -23,11 +23,16 @@ use crate::cli::stdout::{print_bytes, print_text};
 use crate::cli::{hints, say};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper plan                      preview the next sync
-  treekeeper plan --worktree           include the edits that you have not committed
-  treekeeper plan --fleet              preview it in every cluster
-  treekeeper plan --check              also check that the server would accept it
-  treekeeper plan --out plan.json      save it for `treekeeper apply plan.json`";
+  # Preview the next sync
+  treekeeper plan
+  # Include the edits that you have not committed
+  treekeeper plan --worktree
+  # Preview it in every cluster
+  treekeeper plan --fleet
+  # Also check that the server would accept it
+  treekeeper plan --check
+  # Save it for `treekeeper apply plan.json`
+  treekeeper plan --out plan.json";
 
 /// Preview the changes that a sync would make
 #[derive(Debug, Args)]

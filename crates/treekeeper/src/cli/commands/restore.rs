@@ -14,9 +14,12 @@ use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper history show 12              list the znodes in backup 12
-  treekeeper restore 12 --dry-run         preview the restore
-  treekeeper restore 12 /configs/books    restore this znode and its descendants";
+  # List the znodes in backup 12
+  treekeeper history show 12
+  # Preview the restore
+  treekeeper restore 12 --dry-run
+  # Restore this znode and its descendants
+  treekeeper restore 12 /configs/books";
 
 /// Restore znodes from the backup of an operation
 ///

@@ -13,11 +13,16 @@ use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
 const EXAMPLES: &str = "Examples:
-  treekeeper rollback 1 --dry-run          preview a rollback by one deployment
-  treekeeper rollback 1                    roll back, and pin the cluster there
-  treekeeper rollback 2815226f0bab         roll back to a commit, tag or branch
-  treekeeper history                       list the deployments
-  treekeeper unpin && treekeeper sync      return to the newest commit";
+  # Preview a rollback by one deployment
+  treekeeper rollback 1 --dry-run
+  # Roll back, and pin the cluster there
+  treekeeper rollback 1
+  # Roll back to a commit, tag or branch
+  treekeeper rollback 2815226f0bab
+  # List the deployments
+  treekeeper history
+  # Return to the newest commit
+  treekeeper unpin && treekeeper sync";
 
 /// Deploy an earlier commit, and pin the cluster to it
 ///

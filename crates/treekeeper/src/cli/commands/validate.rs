@@ -16,8 +16,10 @@ use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};
 
 const EXAMPLES: &str = "Examples:
-  treekeeper validate                         check the current directory
-  treekeeper validate --format sarif trees    produce annotations for a code host
+  # Check the current directory
+  treekeeper validate
+  # Produce annotations for a code host
+  treekeeper validate --format sarif trees
 
 Exit codes: 0 no errors (warnings are allowed), 1 errors. `treekeeper explain CODE` explains an error.";
 

@@ -242,23 +242,30 @@ fn nothing_is_shown_raw_and_no_secret_at_all() {
 
 #[test]
 fn the_help_shows_examples() {
-    let help = Treekeeper::offline().stdout(&["fmt", "-h"]);
+    let help = Treekeeper::offline().stdout(&["fmt", "--help"]);
     assert_snapshot!(help, @"
     Format tree files
 
     Usage: treekeeper fmt [OPTIONS] <PATH>...
 
     Arguments:
-      <PATH>...  Tree files, directories (not searched recursively), or - for standard input
+      <PATH>...
+              Tree files, directories (not searched recursively), or - for standard input
 
     Options:
-          --check  Show the formatting changes without writing them, and exit with 2 if there are any
-      -h, --help   Print help
+          --check
+              Show the formatting changes without writing them, and exit with 2 if there are any
+
+      -h, --help
+              Print help (see a summary with '-h')
 
     Examples:
-      treekeeper fmt trees                 format trees/*.zk and trees/*.zkx
-      treekeeper fmt --check trees         for CI: show the differences and exit with 2
-      treekeeper fmt - < a.zk              for editors: format standard input to standard output
+      # Format trees/*.zk and trees/*.zkx
+      treekeeper fmt trees
+      # For CI: show the differences and exit with 2
+      treekeeper fmt --check trees
+      # For editors: format standard input to standard output
+      treekeeper fmt - < a.zk
 
     A file with errors is left unchanged, and its errors are printed (exit code 1). Symbolic links are
     rejected, as they are in a commit.

@@ -186,24 +186,35 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
 
 #[test]
 fn the_help_of_validate() {
-    let help = Treekeeper::offline().stdout(&["validate", "-h"]);
+    let help = Treekeeper::offline().stdout(&["validate", "--help"]);
     assert_snapshot!(help, @"
     Check a repository's files without a cluster
 
     Usage: treekeeper validate [OPTIONS] [PATH]...
 
     Arguments:
-      [PATH]...  Tree files and the repository file, or their directory; several directories are layered
-                 in order [default: the current directory, or its nearest parent in the clone that has
-                 such files]
+      [PATH]...
+              Tree files and the repository file, or their directory; several directories are layered in
+              order [default: the current directory, or its nearest parent in the clone that has such
+              files]
 
     Options:
-          --format <FORMAT>  Output format [default: text] [possible values: text, json, sarif]
-      -h, --help             Print help (see more with '--help')
+          --format <FORMAT>
+              Output format [default: text]
+
+              Possible values:
+              - text:  Human-readable text, on standard error
+              - json:  The same as --json, on standard output
+              - sarif: SARIF 2.1.0, on standard output
+
+      -h, --help
+              Print help (see a summary with '-h')
 
     Examples:
-      treekeeper validate                         check the current directory
-      treekeeper validate --format sarif trees    produce annotations for a code host
+      # Check the current directory
+      treekeeper validate
+      # Produce annotations for a code host
+      treekeeper validate --format sarif trees
 
     Exit codes: 0 no errors (warnings are allowed), 1 errors. `treekeeper explain CODE` explains an
     error.

@@ -431,12 +431,18 @@ fn the_help_of_lock_break() {
       help   Print this message or the help of the given subcommand(s)
 
     Options:
-          --server <URL>       Send the request to `treekeeper serve` at this URL; requires a token, but
-                               no access to ZooKeeper or git
-          --token-file <FILE>  File with the token for --server [default: the token in TREEKEEPER_TOKEN]
-          --server-ca <FILE>   CA file for the server's certificate [default: the system's certificate
-                               authorities]
-      -h, --help               Print help
+          --server <URL>
+              Send the request to `treekeeper serve` at this URL; requires a token, but no access to
+              ZooKeeper or git
+
+          --token-file <FILE>
+              File with the token for --server [default: the token in TREEKEEPER_TOKEN]
+
+          --server-ca <FILE>
+              CA file for the server's certificate [default: the system's certificate authorities]
+
+      -h, --help
+              Print help (see a summary with '-h')
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");

@@ -2,6 +2,7 @@
 
 pub(super) mod backups;
 pub(super) mod drift;
+mod hints;
 pub(super) mod never_overwrite;
 pub(super) mod on_drift;
 pub(super) mod owned_files;

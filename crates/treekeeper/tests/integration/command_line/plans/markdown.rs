@@ -104,7 +104,7 @@ fn wrong_files_and_failures_are_comments_too() {
 
     `TK1205` `branch absent is not in the repository; available: main`
 
-    Hint: `choose a branch: --branch main`
+    Hint: `` correct `--branch`; a local clone gets the branch with `git fetch origin absent:absent` ``
     ");
 }
 

@@ -187,24 +187,32 @@ fn json_holds_the_same_texts() {
 
 #[test]
 fn the_help_of_explain() {
-    let help = Treekeeper::offline().stdout(&["explain", "-h"]);
+    let help = Treekeeper::offline().stdout(&["explain", "--help"]);
     assert_snapshot!(help, @"
     Explain an error code, such as TK0104
+
+    It also accepts the name of a blocker, such as stopped. Without an argument, it lists all codes.
 
     Usage: treekeeper explain [CODE]...
 
     Arguments:
-      [CODE]...  Diagnostic code, name or exit code; the words of a name may be separate arguments
-                 [default: list all]
+      [CODE]...
+              Diagnostic code, name or exit code; the words of a name may be separate arguments
+              [default: list all]
 
     Options:
-      -h, --help  Print help (see more with '--help')
+      -h, --help
+              Print help (see a summary with '-h')
 
     Examples:
-      treekeeper explain TK0104            explain a diagnostic and how to fix it
-      treekeeper explain delete budget     explain a blocker and how to clear it
-      treekeeper explain exit 3            explain an exit code and list its causes
-      treekeeper explain                   list all codes
+      # Explain a diagnostic and how to fix it
+      treekeeper explain TK0104
+      # Explain a blocker and how to clear it
+      treekeeper explain delete budget
+      # Explain an exit code and list its causes
+      treekeeper explain exit 3
+      # List all codes
+      treekeeper explain
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");

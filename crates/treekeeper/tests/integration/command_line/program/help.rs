@@ -11,66 +11,24 @@ fn the_help_of_the_program() {
 
     Usage: treekeeper <COMMAND>
 
-    Get started:
+    Main commands:
       init         Create a repository from a live cluster
-      demo         Watch a short tour on an in-memory ZooKeeper
-      doctor       Check the servers, permissions and repository
-      config       Show or check the machine configuration
-      explain      Explain an error code, such as TK0104
-
-    Deploy:
+      validate     Check a repository's files without a cluster
       plan         Preview the changes that a sync would make
       sync         Deploy the newest commit to the cluster
-      apply        Apply a plan that `plan --out` saved
-      approve      Approve one commit for a stage
-      promote      Send a commit to a stage without waiting
-      reject       Withdraw a commit from promotion
-      retry        Give a failed or rejected commit another chance
-
-    Inspect:
       status       Show the sync status, the health, hosts and the lock
-      fleet        Show every cluster, and what each stage is waiting for
       diff         Show drift: how the live tree differs from git
-      history      List past deployments, heals and edits
-      hosts        List the hosts and their versions; drain or remove one
-      blame        Show the file, line and commit behind a znode
-      ls           List the children of a znode
-      tree         Print a live subtree with its data
-      activity     Show the recent events of `treekeeper serve`
-      audit        Show who stopped, paused, rolled back or overrode what
-      acl          Find open znodes and exposed secrets, or harden the cluster
-
-    Incidents:
-      stop         Block all syncs and host deploys (ALL STOP)
-      pause        Pause host deploys, automatic syncs or self-healing
-      resume       End a stop or a pause
-      rollback     Deploy an earlier commit, and pin the cluster to it
-      unpin        Let syncs deploy the newest commit again after a rollback
-      restore      Restore znodes from the backup of an operation
-      lock         Show or break the cluster lock
-
-    Run as a service:
       serve        Deploy every push, watch for drift, and serve the dashboard
-      agent        Deploy each new version on this host
-      monitor      Run a Nagios-style health check of this host or the cluster
-      token        Create tokens for the API and the dashboard
+      demo         Watch a short tour on an in-memory ZooKeeper
 
-    Files:
-      validate     Check a repository's files without a cluster
-      fmt          Format tree files
-      capture      Copy drift into a clone, so that you can commit it
-      export       Write a live subtree to files
-
-    Low level:
-      get          Print the data or one property of a znode
-      set          Write the data or properties of a znode
-      import       Load one tree file into the cluster, without git
-      ln           Create a symbolic link between znodes
-      resolve      Print the path that a symbolic link leads to
-      parse        Print a tree file as JSON
-      dev-server   Run an in-memory ZooKeeper for development and CI
-      completions  Print a completion script for a shell
-      man          Write the manual pages
+    More commands (described by `treekeeper help commands`):
+      Get started       doctor config explain
+      Deploy            apply approve promote reject retry
+      Inspect           fleet history hosts blame ls tree activity audit acl
+      Incidents         stop pause resume rollback unpin restore lock
+      Run as a service  agent monitor token
+      Files             fmt capture export
+      Low level         get set import ln resolve parse dev-server completions man
 
     Options:
       -h, --help     Print help
@@ -94,6 +52,16 @@ fn the_help_of_sync() {
     Usage: treekeeper sync [OPTIONS]
 
     Options:
+          --revision <REV>
+              Sync this commit, tag or branch instead of the newest commit of the branch
+
+          --reason <TEXT>
+              Reason to record in the audit log
+
+      -h, --help
+              Print help (see a summary with '-h')
+
+    Preview:
       -d, --dry-run
               Show the plan without applying it
 
@@ -108,34 +76,14 @@ fn the_help_of_sync() {
               - json:     The same as --json
               - markdown: A pull request comment of at most 60,000 bytes
 
+          --show-secrets
+              Show secrets in the plan of a dry run, and the output of commands that saw decrypted data
+              (on a terminal only)
+
+    Overrides:
       -f, --force
               Override ALL STOP, unconverged hosts and an earlier failure of the commit; never the lock,
               the delete limit or the history check
-
-          --repair
-              Repair drift, even if the commit is already deployed
-
-          --no-backup
-              Overwrite drift without backing it up
-
-          --revision <REV>
-              Sync this commit, tag or branch instead of the newest commit of the branch
-
-          --on-drift <MODE>
-              How a sync handles drift [default: `on_drift` in the machine configuration or repository]
-
-              Possible values:
-              - overwrite:       Make the whole tree match the commit, after backing up the drift
-              - keep:            Write only the znodes that the commit changed
-              - refuse:          Exit with 3 instead of overwriting any drift
-              - never-overwrite: Like keep, but exit with 3 if the commit changes a znode that has
-                drifted
-
-          --overwrite <PATH>
-              Let git win at this znode, after backing up its drift; repeatable
-
-          --lock-wait <DURATION>
-              Wait up to this long for the lock, such as 30s or 5min
 
           --allow-delete <N>
               Allow this plan to delete up to N znodes and remove up to N properties
@@ -169,9 +117,29 @@ fn the_help_of_sync() {
               Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt,
               take it out of the stage
 
-          --show-secrets
-              Show secrets in the plan of a dry run, and the output of commands that saw decrypted data
-              (on a terminal only)
+    Drift:
+          --repair
+              Repair drift, even if the commit is already deployed
+
+          --no-backup
+              Overwrite drift without backing it up
+
+          --on-drift <MODE>
+              How a sync handles drift [default: `on_drift` in the machine configuration or repository]
+
+              Possible values:
+              - overwrite:       Make the whole tree match the commit, after backing up the drift
+              - keep:            Write only the znodes that the commit changed
+              - refuse:          Exit with 3 instead of overwriting any drift
+              - never-overwrite: Like keep, but exit with 3 if the commit changes a znode that has
+                drifted
+
+          --overwrite <PATH>
+              Let git win at this znode, after backing up its drift; repeatable
+
+    Waiting:
+          --lock-wait <DURATION>
+              Wait up to this long for the lock, such as 30s or 5min
 
           --wait
               Wait until the hosts have converged and the health period is over; exit with 9 if the
@@ -180,9 +148,7 @@ fn the_help_of_sync() {
           --wait-timeout <DURATION>
               How long to wait [default: the health period plus 15m, or 1h with --server]
 
-          --reason <TEXT>
-              Reason to record in the audit log
-
+    Server:
           --no-wait
               With --server: return once the action is queued, instead of waiting for its outcome
 
@@ -195,9 +161,6 @@ fn the_help_of_sync() {
 
           --server-ca <FILE>
               CA file for the server's certificate [default: the system's certificate authorities]
-
-      -h, --help
-              Print help (see a summary with '-h')
 
     Options of every command, such as --zookeeper and --url: treekeeper help options
     ");

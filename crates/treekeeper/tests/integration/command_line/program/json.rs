@@ -178,7 +178,7 @@ fn hardening_is_reported_before_and_after() {
 
 #[test]
 fn no_command_is_without_a_schema() {
-    let help = Treekeeper::offline().stdout(&["--help"]);
+    let help = Treekeeper::offline().stdout(&["help", "commands"]);
     let named = super::reference::listed(&help);
     let named: BTreeSet<&str> = named.iter().map(String::as_str).collect();
     let checked = STORY.iter().filter_map(|(_, _, line)| line.split(' ').next());

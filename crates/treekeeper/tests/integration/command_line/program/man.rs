@@ -15,7 +15,7 @@ fn a_manual_page_for_each_command() {
     let pages = treekeeper.home().join("pages/man1");
     let count = fs::read_dir(&pages).unwrap().count();
     assert_eq!(said.stderr, format!("Wrote {count} pages into pages/man1.\n"));
-    let commands = listed(&treekeeper.stdout(&["-h"]));
+    let commands = listed(&treekeeper.stdout(&["help", "commands"]));
     assert!(commands.len() > 15 && commands.len() < count, "{commands:?}");
     for command in &commands {
         let page = fs::read_to_string(pages.join(format!("treekeeper-{command}.1"))).unwrap();

@@ -30,7 +30,8 @@ fn block(kind: &str, text: &str) -> String {
 
 /// Adds the help of a command and of those below it.
 fn add_commands(page: &mut String, treekeeper: &Treekeeper, above: &[&str]) {
-    let help = treekeeper.stdout(&[&["help"], above].concat());
+    let topic = if above.is_empty() { &["commands"] } else { above };
+    let help = treekeeper.stdout(&[&["help"], topic].concat());
     if !above.is_empty() {
         page.push_str(&format!("\n## {}\n\n{}", above.join(" "), block("text", &help)));
     }
@@ -49,7 +50,7 @@ fn the_page_of_the_commands_is_their_help() {
                     [docs/schema](../schema) has a JSON Schema for each.\n\
                     `-v` explains each decision, `-vv` also shows the requests to ZooKeeper and git.\n\n"
         .to_owned();
-    page.push_str(&block("text", &treekeeper.stdout(&["--help"])));
+    page.push_str(&block("text", &treekeeper.stdout(&["help", "commands"])));
     let options = treekeeper.stdout(&["help", "options"]);
     page.push_str(&format!(
         "\n## Options of every command\n\n{}",

@@ -235,7 +235,7 @@ const LOOKED_AT: [&str; 25] = [
 
 #[test]
 fn no_command_is_forgotten_here() {
-    let help = Treekeeper::offline().stdout(&["--help"]);
+    let help = Treekeeper::offline().stdout(&["help", "commands"]);
     let names = super::reference::listed(&help);
     let known = [&PRINT_DATA[..], &MEET_NO_SECRET, &LOOKED_AT].concat();
     for name in names.iter().map(String::as_str) {

@@ -29,7 +29,7 @@ fn a_move_is_refused_then_adopted_and_can_be_rolled_back() {
         ("config", ".", 1),
     ] {
         let scene = Scene::new();
-        let first = commit(&scene, old, "old");
+        commit(&scene, old, "old");
         scene.said(&["sync", "--path", old]);
         commit(&scene, new, "new");
         let refusal = scene.refusal(&["sync", "--path", old], status);
@@ -46,7 +46,7 @@ fn a_move_is_refused_then_adopted_and_can_be_rolled_back() {
         assert!(!scene.printed(&["diff"]).contains("/app/mode"));
 
         let blamed = scene.printed(&["blame", "/app/mode"]);
-        assert!(blamed.contains(&first[..7]), "{blamed}");
+        assert!(blamed.contains("commit  <old>"), "{blamed}");
         for number in ["3", "4"] {
             assert!(
                 scene

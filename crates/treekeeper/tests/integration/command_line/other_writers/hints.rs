@@ -1,0 +1,64 @@
+//! The commands that are offered for drift and conflicts do what they say.
+
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::desk::{Desk, get};
+
+fn commit(desk: &Desk, value: &str) {
+    let settings = "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
+    desk.repository
+        .commit(&[("treekeeper.toml", settings), ("app/a", value), ("app/b", value)]);
+}
+
+/// Returns a cluster in which another client has changed both znodes, as has a commit that is not fetched yet.
+fn in_conflict() -> Desk {
+    let desk = Desk::new();
+    commit(&desk, "deployed");
+    desk.treekeeper.run(&["sync"]).expect(0);
+    desk.session.set("/app/a", b"manual");
+    desk.session.set("/app/b", b"manual");
+    commit(&desk, "newer");
+    desk
+}
+
+/// Runs the sync that a text offers, without the global options that the desk adds again.
+fn run_offered_sync(desk: &Desk, text: &str) {
+    let command = text
+        .split('`')
+        .find(|part| part.starts_with("treekeeper sync"))
+        .expect("a sync");
+    let arguments: Vec<&str> = command
+        .split(' ')
+        .skip(1)
+        .take_while(|word| *word != "--config")
+        .collect();
+    desk.treekeeper.run(&arguments).expect(0);
+}
+
+#[test]
+fn the_repair_in_the_status_deploys_no_new_commit() {
+    let desk = in_conflict();
+    run_offered_sync(&desk, &desk.treekeeper.stdout(&["status"]));
+    assert_eq!(desk.session.text("/app/a"), "deployed");
+}
+
+#[test]
+fn one_command_overrides_all_conflicts() {
+    let desk = in_conflict();
+    run_offered_sync(&desk, &desk.treekeeper.run(&["sync"]).expect(3).stderr);
+    assert_eq!(desk.session.text("/app/b"), "newer");
+}
+
+#[test]
+fn the_overview_shows_a_conflict_as_a_diff() {
+    let desk = in_conflict();
+    let (_daemon, address) = desk.serve(&[]);
+    wait("the conflict", || get(&address, "/").1.contains("TK1028"));
+    let (_, page) = get(&address, "/");
+    let (_, diff) = page.split_once("<pre>").expect("a diff");
+    assert!(
+        diff.contains("manual</span>") && diff.contains("capture --take-live /app/a /app/b"),
+        "{page}"
+    );
+    assert!(!page.contains("manual</li>"), "{page}");
+}

@@ -104,6 +104,7 @@ impl Field {
             "vectorEncoding" => "float32",
             "precisionStep" => "8",
             "positionIncrementGap" => "0",
+            "maxCharsForDocValues" if self.field_type.family == Some(Family::NestPath) => "-1",
             "maxCharsForDocValues" => "1024",
             "geo" => "true",
             "termPositions" | "termOffsets" | "termPayloads" => "false",
@@ -120,6 +121,7 @@ impl Field {
         }
         let version = self.field_type.version;
         match (name, self.field_type.family) {
+            ("stored", Some(NestPath)) => false,
             ("indexed" | "stored", _) => true,
             ("multiValued", _) => version < 1.1,
             ("uninvertible", _) => version < 1.7,

@@ -198,3 +198,21 @@ fn parameters_may_use_aliases_macros_and_local_parameters() {
         "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail."
     );
 }
+
+#[test]
+fn the_defaults_that_solr_writes_out_for_a_nest_path_are_no_change() {
+    let schema = |attributes| {
+        files(
+            &format!(
+                "<fieldType name='nest' class='solr.NestPathField' {attributes}/>{}",
+                price("nest")
+            ),
+            &[],
+        )
+    };
+    let written = schema(
+        "maxCharsForDocValues='-1' omitNorms='true' omitTermFreqAndPositions='true' stored='false' multiValued='false'",
+    );
+    assert_eq!(messages(&schema(""), &written), "");
+    assert_eq!(messages(&written, &schema("")), "");
+}

@@ -29,7 +29,7 @@ check:
 test:
 	scripts/test
 
-## make test-rest   run the rest of CI: every server test on Apache ZooKeeper, other programs, packages, 2,000 seeds
+## make test-rest   run the rest of CI: every server test on Apache ZooKeeper, other programs, packages, 3,000 seeds
 test-rest:
 	scripts/test --rest
 

@@ -6,7 +6,7 @@
 use treekeeper_sim::{Options, programme};
 
 /// How many seeds are played, unless `TREEKEEPER_SIM_SEEDS` says otherwise: `make test-all` plays 10,000.
-const SEEDS: u64 = 2_000;
+const SEEDS: u64 = 3_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
 const FLOORS: [(&str, u64); 75] = [

@@ -52,7 +52,8 @@ impl Snapshot {
             directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
             lacks_history: false,
         };
-        let (bare, index) = (snapshot.repository(), snapshot.directory.path().join("index"));
+        let bare = snapshot.repository();
+        let index = snapshot.directory.path().join("index");
         let is_clone = top_of_clone(top).is_some();
         let ask = |arguments: &[&str]| run(git(top).arg("rev-parse").args(arguments));
         let format = if is_clone {

@@ -13,7 +13,7 @@ pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.
 /// The file that every configset has at its top.
 pub const CONFIG_FILE: &str = "solrconfig.xml";
 
-/// What is wrong with a [`CONFIG_FILE`] in a subdirectory.
+/// The warning for a [`CONFIG_FILE`] in a subdirectory.
 pub(super) const MISPLACED: &str = "is not at the top of its configset, so Solr does not read it: mount the \
     directory that holds it, or set `subdirectory = \"conf\"` in the mount of all configsets";
 

@@ -364,3 +364,12 @@ fn secrets_stay_masked_however_a_value_changed() {
     let words = "x: a secret in it has changed; line endings differ: LF -> CRLF";
     assert_eq!(lines, [PropertyLine::Changed(words.to_owned())]);
 }
+
+#[test]
+fn the_hash_of_a_snapshot_is_not_compared_as_a_text() {
+    insta::assert_snapshot!(change(&format!("{MASK}0123456789abcdef"), "a\nb\n"), @"
+    ~ text: changed; the snapshot has only a hash of the old text
+      + 1  a
+      + 2  b
+    ");
+}

@@ -1,7 +1,7 @@
 //! Text output of the change of a multi-line text: a summary of the kind of change, then the lines.
 
 use super::{LINES_MAX, PropertyLine, PropertyView, excerpt};
-use crate::model::Value;
+use crate::model::{Text, Value, is_redacted};
 use crate::plan::line_diff::{DiffLine, Equality, MaskedText, Sign, has_changed_blanks, line_diff};
 use crate::plan::spelling::escaped;
 
@@ -21,6 +21,7 @@ struct Difference {
 impl PropertyView<'_> {
     /// Appends the lines that describe the differences between two unequal texts.
     pub(super) fn compare_texts(&self, label: &str, old: &str, new: &str, lines: &mut Vec<PropertyLine>) {
+        let is_hash = is_redacted(&Text::from(old));
         let masked = |text| MaskedText::new(text, self.secrets);
         let (old, new) = (masked(old), masked(new));
         let mut found = self.difference(&old, &new);
@@ -28,7 +29,12 @@ impl PropertyView<'_> {
         if self.secrets.hash(&Value::Null).is_none() && old.secrets != new.secrets {
             found.content.push("a secret in it has changed".to_owned());
         }
-        line_ends(&old, &new, &mut found.formatting);
+        if is_hash {
+            found.content = vec!["changed; the snapshot has only a hash of the old text".to_owned()];
+            found.lines.retain(|line| line.sign == Sign::Added);
+        } else {
+            line_ends(&old, &new, &mut found.formatting);
+        }
         let only = if found.content.is_empty() { "only " } else { "" };
         found.content.append(&mut found.formatting);
         let words = if found.content.is_empty() {

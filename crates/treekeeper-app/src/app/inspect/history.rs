@@ -69,10 +69,8 @@ pub struct SelectedDeployment {
     commit: Option<Revision>,
     /// `None` for the first deployment.
     before: Option<Revision>,
-    /// The znodes whose data are not shown.
-    secret: SecretPaths,
-    /// The readable entries up to this one.
-    history: Vec<Entry>,
+    /// The records up to this deployment.
+    records: CommitRecords,
 }
 
 /// Finds a deployment by the number that the history lists it with.
@@ -87,7 +85,7 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)
     })?;
-    chosen.secret = zk::decrypted(session).await?;
+    chosen.records.secret = zk::decrypted(session).await?;
     let steps = follow_ups::observe(session).await?;
     if let Ok(log) = steps.log.known() {
         chosen.deployment.note_failures(log);
@@ -128,11 +126,7 @@ fn choose(recorded: &[HistoryRecord], number: u64) -> Option<SelectedDeployment>
         },
         deployment,
         before,
-        secret: SecretPaths::default(),
-        history: recorded[..=place]
-            .iter()
-            .filter_map(|one| one.entry.clone().ok())
-            .collect(),
+        records: CommitRecords::of(&recorded[..=place], SecretPaths::default()),
     })
 }
 
@@ -140,35 +134,61 @@ fn choose(recorded: &[HistoryRecord], number: u64) -> Option<SelectedDeployment>
 ///
 /// # Errors
 /// Fails if a commit is not in the repository, or its files have errors.
-pub fn changes(chosen: &SelectedDeployment, repository: &Repository, rules: Rules) -> Result<Plan, Problem> {
+pub fn changes(chosen: &SelectedDeployment, repository: &Repository, rules: &Rules) -> Result<Plan, Problem> {
     let Some(commit) = &chosen.commit else {
         return Ok(Plan::default());
     };
-    let deployed = |commit: &Revision| {
-        let (repository, rules) = repository.as_deployed(commit.as_str(), &chosen.history, &rules);
-        tree(commit, &repository, &Arc::new(rules))
-    };
-    let after = deployed(commit)?;
-    let before = chosen.before.as_ref().map(deployed).transpose()?;
-    Ok(between(before, &after, chosen.secret.clone()))
+    chosen
+        .records
+        .difference(chosen.before.as_ref(), commit, repository, rules)
 }
 
-/// Returns the difference of two commits; the data of the znodes in `secret` are concealed.
-///
-/// # Errors
-/// See [`changes`].
-pub fn between_commits(
-    (before, commit): (Option<&Revision>, &Revision),
+/// The records of a cluster that are needed to show its commits as it has deployed them.
+#[derive(Clone, Debug)]
+pub struct CommitRecords {
+    /// The readable history entries, which name each commit's directory.
+    history: Vec<Entry>,
+    /// The znodes whose data are not shown.
     secret: SecretPaths,
-    repository: &Repository,
-    rules: Rules,
-) -> Result<Plan, Problem> {
-    let rules = Arc::new(rules);
-    let after = tree(commit, repository, &rules)?;
-    let before = before
-        .map(|before| tree(before, repository, &rules))
-        .transpose()?;
-    Ok(between(before, &after, secret))
+}
+
+impl CommitRecords {
+    /// Reads the records.
+    ///
+    /// # Errors
+    /// Fails on NoAuth or a lost session.
+    pub async fn read(session: &Session) -> Result<CommitRecords, Problem> {
+        let recorded = zk::read_history(session).await?;
+        Ok(CommitRecords::of(&recorded, zk::decrypted(session).await?))
+    }
+
+    fn of(recorded: &[HistoryRecord], secret: SecretPaths) -> CommitRecords {
+        let history = recorded
+            .iter()
+            .filter_map(|record| record.entry.clone().ok())
+            .collect();
+        CommitRecords { history, secret }
+    }
+
+    /// Returns the difference of two commits.
+    ///
+    /// # Errors
+    /// See [`changes`].
+    pub fn difference(
+        &self,
+        before: Option<&Revision>,
+        commit: &Revision,
+        repository: &Repository,
+        rules: &Rules,
+    ) -> Result<Plan, Problem> {
+        let deployed = |commit: &Revision| {
+            let (repository, rules) = repository.as_deployed(commit.as_str(), &self.history, rules);
+            tree(commit, &repository, &Arc::new(rules))
+        };
+        let after = deployed(commit)?;
+        let before = before.map(deployed).transpose()?;
+        Ok(between(before, &after, self.secret.clone()))
+    }
 }
 
 fn tree(commit: &Revision, repository: &Repository, rules: &Arc<Rules>) -> Result<DesiredTree, Problem> {

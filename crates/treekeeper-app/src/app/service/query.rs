@@ -25,7 +25,7 @@ use crate::app::operate::hosts::{count_commits_behind, hosts};
 use crate::app::operate::{audit, lock, status};
 use crate::app::problem::Problem;
 use crate::engine::{self, Updates};
-use crate::zk::{self, Session};
+use crate::zk::Session;
 
 /// How long `monitor` compares the tree: Nagios gives a plugin 10 s.
 const MONITOR_MAX: Duration = Duration::from_secs(5);
@@ -432,10 +432,9 @@ impl ClusterService {
         session: &Session,
     ) -> Result<Answer, Problem> {
         let (repository, rules) = (self.repository()?.clone(), self.syncer()?.policy.rules.clone());
-        let secret = zk::decrypted(session).await?;
+        let records = history::CommitRecords::read(session).await?;
         blocking(move || {
-            let plan =
-                history::between_commits((before.as_ref(), &commit), secret, &repository, rules.clone())?;
+            let plan = records.difference(before.as_ref(), &commit, &repository, &rules)?;
             Ok(Answer::Plan(
                 MaskedPlan::done(plan, &rules.secret_names, random_key()),
                 SourceLines::new(),
@@ -449,7 +448,7 @@ impl ClusterService {
         let commits = self.commits(vec![chosen.deployment.commit.clone()]).await;
         let (repository, rules) = (self.repository.clone(), self.syncer()?.policy.rules.clone());
         blocking(move || {
-            let changes = || history::changes(&chosen, &repository?, rules.clone());
+            let changes = || history::changes(&chosen, &repository?, &rules);
             let (plan, warning) = match chosen.deployment.is_deployment().then(changes).transpose() {
                 // The backup is needed most when git no longer has the commit.
                 Err(problem) if chosen.deployment.saved > 0 => (

@@ -1,8 +1,11 @@
 //! Commits that move the files, add files that nothing reads, or change no file of ours.
 
 use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
 
+use crate::support::commands::desk::get;
 use crate::support::commands::scene::Scene;
+use crate::support::foreground::Foreground;
 
 const SETTINGS: &str =
     "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
@@ -135,4 +138,23 @@ fn a_rollback_without_changes_names_the_last_real_change() {
             .contains("changes no znode")
     );
     assert_eq!(mode(&scene), b"good");
+}
+
+#[test]
+fn the_page_of_a_commit_compares_across_a_move() {
+    let scene = Scene::new();
+    commit(&scene, ".", "old");
+    scene.said(&["sync"]);
+    let moved = commit(&scene, "zookeeper", "new");
+    scene.said(&["sync", "--path", "zookeeper", "--adopt"]);
+    scene.configure("git.path = 'zookeeper'\n[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n");
+
+    let mut daemon =
+        Foreground::start_with_messages(&scene.treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
+    let line = daemon.line_with("treekeeper serves http://");
+    let address = line.rsplit('/').next().unwrap();
+    wait("the update, not a creation", || {
+        let (_, body) = get(address, &format!("/fleet/commit?revision={moved}"));
+        body.contains("~ /app/mode")
+    });
 }

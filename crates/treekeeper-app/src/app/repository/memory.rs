@@ -17,6 +17,9 @@ use crate::app::files::private_file::replace;
 /// The size limit of the file. A larger file was not written by treekeeper.
 const BYTES_MAX: u64 = 1 << 20;
 
+/// Follows the mirror's name in the names of the files.
+const SUFFIX: &str = ".seen";
+
 /// The local record of one cluster's last seen generation.
 #[derive(Clone, Debug)]
 pub struct GenerationRecord {
@@ -29,7 +32,7 @@ impl GenerationRecord {
     /// Returns the record beside `mirror` for the cluster with this connection string.
     pub fn beside(mirror: &Path, cluster: &str) -> GenerationRecord {
         let mut file = mirror.as_os_str().to_owned();
-        file.push(".seen");
+        file.push(SUFFIX);
         GenerationRecord {
             file: file.into(),
             cluster: cluster.to_owned(),
@@ -96,6 +99,21 @@ impl GenerationRecord {
         file.as_mut_os_string().push(".daemon.json");
         file
     }
+}
+
+/// Copies the records of one mirror to another mirror in the same directory, except those that it already has.
+pub(super) fn copy_records(from: &Path, to: &Path) -> std::io::Result<()> {
+    let prefix = format!("{}{SUFFIX}", from.display());
+    for entry in fs::read_dir(from.with_file_name(""))? {
+        let file = entry?.path();
+        if let Some(section) = file.to_string_lossy().strip_prefix(&prefix) {
+            let copy = to.with_extension(format!("git{SUFFIX}{section}"));
+            if !copy.exists() {
+                replace(&copy, &fs::read(&file)?)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the entries of a file, by connection string.

@@ -1,10 +1,13 @@
 //! Chooses the directory of the repository's mirror.
 
+use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::model::remedy::Fix;
 
+use super::memory::copy_records;
 use crate::app::problem::Problem;
 
 /// Returns the mirror's directory inside the directory that the user named.
@@ -12,7 +15,7 @@ use crate::app::problem::Problem;
 /// Users of zc.zkdeployment name its work tree, which is left alone: the mirror then gets a subdirectory.
 pub(in crate::app) fn mirror_in(directory: &Path) -> PathBuf {
     let is_ours = directory.join("HEAD").exists();
-    let is_free = std::fs::read_dir(directory).map_or(true, |mut entries| entries.next().is_none());
+    let is_free = fs::read_dir(directory).map_or(true, |mut entries| entries.next().is_none());
     if is_ours || is_free {
         directory.to_owned()
     } else {
@@ -32,14 +35,41 @@ pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
         )
         .with_remedy(Fix::NameMirrorDirectory));
     };
-    // A relative path names another repository in each working directory.
-    let absolute = if Path::new(url).is_relative() {
-        std::fs::canonicalize(url).ok()
-    } else {
-        None
-    };
-    let url = absolute.as_deref().and_then(Path::to_str).unwrap_or(url);
+    let mirrors = state.join("treekeeper/mirrors");
+    let as_written = mirrors.join(directory_name(url));
+    if Path::new(url).is_absolute() {
+        return Ok(as_written);
+    }
 
+    // A relative path names another repository in each working directory.
+    let Ok(repository) = fs::canonicalize(url) else {
+        return Ok(as_written);
+    };
+    let own = mirrors.join(directory_name(&repository.to_string_lossy()));
+    if !as_written.is_dir() {
+        return Ok(own);
+    }
+
+    // Until 0.4.0 those repositories shared a mirror, which can hold deployed commits that git has lost.
+    if claim(&as_written, &repository) {
+        return Ok(as_written);
+    }
+    copy_records(&as_written, &own).map_err(|error| {
+        Problem::error(format!(
+            "cannot copy the records beside {}: {error}",
+            as_written.display()
+        ))
+    })?;
+    Ok(own)
+}
+
+/// Gives a mirror to the first repository that asks for it, and returns whether that is `repository`.
+fn claim(mirror: &Path, repository: &Path) -> bool {
+    let owner = mirror.with_extension("git.owner");
+    symlink(repository, &owner).is_ok() || fs::read_link(&owner).is_ok_and(|found| found == repository)
+}
+
+fn directory_name(url: &str) -> String {
     // Anything before the host in a URL, or in its query, may be a secret and is left out.
     let without_query = url.split_once('?').map_or(url, |(before, _)| before);
     let without_user = without_query
@@ -60,10 +90,9 @@ pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
     // hash, that costs one clone.
     let mut hasher = DefaultHasher::new();
     without_user.hash(&mut hasher);
-    let name = format!(
+    format!(
         "{}-{:08x}.git",
         name[start..].trim_matches(['.', '_']),
         hasher.finish() as u32
-    );
-    Ok(state.join("treekeeper/mirrors").join(name))
+    )
 }

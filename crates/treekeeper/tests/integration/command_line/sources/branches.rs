@@ -172,3 +172,35 @@ fn clones_that_are_both_named_by_a_dot_share_no_mirror() {
         }
     }
 }
+
+#[test]
+fn the_mirror_that_0_4_0_kept_for_a_dot_is_taken_over_with_its_records() {
+    let machine = Treekeeper::offline();
+    let run = |scene: &Scene, command: &[&str]| {
+        let target = ["--zookeeper", &scene.connect, "--url", "."];
+        machine.run_in(&scene.repository.path(), &[command, &target].concat())
+    };
+    let mirrors = machine.home().join(".local/state/treekeeper/mirrors");
+    let old = mirrors.join("-b7b5a760.git");
+    let scenes = [Scene::new(), Scene::new()];
+    machine.configure(&format!("git.mirror = {old:?}"));
+    for scene in &scenes {
+        commit(scene, "first");
+        run(scene, &["sync"]).expect(0);
+    }
+    machine.configure("");
+    let seen = serde_json::json!({&scenes[0].connect: 9, &scenes[1].connect: 9});
+    std::fs::write(old.with_extension("git.seen"), seen.to_string()).unwrap();
+
+    for (earlier, scene) in scenes.iter().enumerate() {
+        let warnings = run(scene, &["sync"]).expect(0).stderr;
+        assert!(warnings.contains("was at generation 9"), "{warnings}");
+        let entries = std::fs::read_dir(&mirrors).unwrap().flatten();
+        assert_eq!(
+            entries
+                .filter(|entry| entry.file_type().unwrap().is_dir())
+                .count(),
+            earlier + 1
+        );
+    }
+}

@@ -355,7 +355,7 @@ mod tests {
         include_str!("../../../../contrib/prometheus/rules_test.yaml"),
         include_str!("../../../../contrib/grafana/treekeeper.json"),
     ];
-    const PAGE: &str = include_str!("../../../../docs/how-to/integrations.md");
+    const PAGE: &str = include_str!("../../../../docs/deploy/notifications.md");
 
     /// Returns the metrics of a daemon that has seen everything once.
     fn text(snapshot: &Snapshot) -> String {
@@ -483,7 +483,7 @@ mod tests {
         let on_page = named(PAGE).into_iter().map(str::to_owned).collect();
         assert_eq!(
             families, on_page,
-            "docs/how-to/integrations.md lists every metric"
+            "docs/deploy/notifications.md lists every metric"
         );
     }
 }

@@ -1,6 +1,6 @@
 //! Export of a live tree as a tree file; the output is parsed again to verify that it imports as the same tree.
 //!
-//! The text is that of the original's `export_tree`, except for the differences in docs/how-to/migration.md.
+//! The text is that of the original's `export_tree`, except for the differences in docs/adopt/migration.md.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The log events of a running operation, and its outcome and receipt.
 //!
-//! The wording of [`Event`] is a contract (docs/how-to/migration.md, "Log lines"); the command line adds colours and prefixes.
+//! The wording of [`Event`] is a contract (docs/adopt/migration.md, "Log lines"); the command line adds colours and prefixes.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -44,7 +44,7 @@ impl LockWait {
 /// `--zkdeployment`, with which `agent` and `monitor` read a legacy agent's configuration.
 #[derive(Debug, Args)]
 pub struct LegacyAgentArgs {
-    /// Read host, role, run directory and `after` from a legacy agent's configuration (see docs/how-to/migration.md)
+    /// Read host, role, run directory and `after` from a legacy agent's configuration (see docs/adopt/migration.md)
     #[arg(long, value_name = "FILE")]
     zkdeployment: Option<PathBuf>,
 }

@@ -1,6 +1,6 @@
 //! Messages on standard error: log lines, refusals, errors, warnings and hints.
 //!
-//! Data goes to standard output (`stdout`). Only the log lines of docs/how-to/migration.md begin with a LEVEL word.
+//! Data goes to standard output (`stdout`). Only the log lines of docs/adopt/migration.md begin with a LEVEL word.
 
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};

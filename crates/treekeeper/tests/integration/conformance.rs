@@ -20,7 +20,7 @@ const DIFFERENT_IMPORTS: &[Different] = &[(
 /// Export cases with intentional differences.
 const DIFFERENT_EXPORTS: &[Different] = &[(
     "export-plink-001",
-    "property links export as `p => /b q`, which imports back (docs/how-to/migration.md)",
+    "property links export as `p => /b q`, which imports back (docs/adopt/migration.md)",
 )];
 
 /// Resolve cases with intentional differences.

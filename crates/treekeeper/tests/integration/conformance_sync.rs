@@ -18,11 +18,11 @@ use serde_json::{Map, Value};
 const DIFFERENT: &[Different] = &[
     (
         "sync-first-run-dry",
-        "a dry run writes nothing: neither /hosts nor the lock's nodes (docs/how-to/migration.md)",
+        "a dry run writes nothing: neither /hosts nor the lock's nodes (docs/adopt/migration.md)",
     ),
     (
         "sync-false-is-force-dry",
-        "a dry run writes nothing: not the lock's nodes (docs/how-to/migration.md)",
+        "a dry run writes nothing: not the lock's nodes (docs/adopt/migration.md)",
     ),
     (
         "sync-first-run-no-files",
@@ -34,7 +34,7 @@ const DIFFERENT: &[Different] = &[
     ),
     (
         "sync-lock-held",
-        "a dry run takes no lock and doesn't look at it (docs/how-to/migration.md)",
+        "a dry run takes no lock and doesn't look at it (docs/adopt/migration.md)",
     ),
 ];
 

@@ -6,34 +6,33 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::pages::{Desk, play};
+use crate::support::pages::{Desk, play, play_section};
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
-/// The page whose cluster the guides start from.
-const FIRST_GUIDE: &str = "how-to/tree-files.md";
-const GUIDES: [&str; 10] = [
-    "runbooks/mass-delete.md",
-    "how-to/saved-plans.md",
-    "runbooks/all-stop.md",
-    "runbooks/drift.md",
-    "how-to/protect.md",
-    "runbooks/rollback.md",
-    "runbooks/stuck-lock.md",
-    "how-to/pull-requests.md",
-    "how-to/serve.md",
-    "how-to/canary.md",
+/// The sections that start from the cluster of "Export tree files".
+const GUIDES: [(&str, &str); 10] = [
+    ("deploy/guards.md", "Limit deletions"),
+    ("deploy/guards.md", "Protect znodes"),
+    ("deploy/pull-requests.md", "Save a plan"),
+    ("deploy/pull-requests.md", "Trace a value"),
+    ("deploy/serve.md", "Run the daemon"),
+    ("deploy/agents.md", "Deploy to a canary first"),
+    ("incidents/start.md", "A host has failed"),
+    ("incidents/repair.md", "Repair drift"),
+    ("incidents/rollback.md", "Roll back a cluster"),
+    ("incidents/stuck-lock.md", "Release the lock"),
 ];
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
-const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/how-to/agent.md");
-const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/how-to/ci.md");
-const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/how-to/adopting.md");
+const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/agents.md");
+const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/pull-requests.md");
+const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/adopt/init.md");
 
 #[test]
 fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
-    for page in GUIDES {
+    for (page, heading) in GUIDES {
         let mut desk = Desk::new();
-        play(&format!("{MANUAL}/{FIRST_GUIDE}"), &mut desk, 3);
-        play(&format!("{MANUAL}/{page}"), &mut desk, 3);
+        play_section(ADOPTING, "Export tree files", &mut desk);
+        play_section(&format!("{MANUAL}/{page}"), heading, &mut desk);
     }
 }
 
@@ -54,11 +53,7 @@ fn every_command_of_the_tutorial_does_what_the_page_says() {
 #[test]
 fn every_command_of_the_page_on_ci_does_what_the_page_says() {
     let mut desk = Desk::new();
-    desk.run(
-        "printf '/crm : jvm app\n  password = %s\n  threads = 3\n  /providers\n    /blue\n    /green\n' \"'hunter2'\" > crm.zk",
-    );
-    desk.run("git add . && git commit --quiet --message Trees && git push --quiet");
-    play(CI, &mut desk, 10);
+    play_section(CI, "Check pull requests in CI", &mut desk);
 }
 
 /// The commands of README.md that build or install, and what runs the same.
@@ -104,22 +99,30 @@ fn the_readme_has_no_command_that_nothing_runs() {
 #[test]
 fn every_command_of_the_page_on_agents_does_what_the_page_says() {
     let mut desk = Desk::new();
-    let shop = "/main\n  host = 'db-1'\n/shop\n  port = 8080\n  /database\n    host => /main\n    pool = 5\n";
-    fs::write(desk.directory.join("shop.zk"), shop).unwrap();
-    let template = "listen {{ port }}\ndatabase {{ children.database.host }} {{ children.database.pool }}\n";
-    fs::write(desk.home.join("shop.conf.jinja"), template).unwrap();
-    fs::write(
-        desk.home.join("deploy"),
-        "#!/bin/sh\necho installing $TREEKEEPER_VERSION\n",
-    )
-    .unwrap();
-    desk.run("chmod +x ~/deploy && git add . && git commit --quiet --message Shop && git push --quiet");
-    play(AGENT, &mut desk, 25);
+    play_section(AGENT, "Set up an agent", &mut desk);
 }
 
 #[test]
 fn every_command_of_the_page_on_adoption_does_what_the_page_says() {
-    play(ADOPTING, &mut Desk::new(), 12);
+    let mut desk = Desk::new();
+    play_section(ADOPTING, "Export one subtree", &mut desk);
+    play_section(
+        &format!("{MANUAL}/incidents/repair.md"),
+        "Restore overwritten data",
+        &mut desk,
+    );
+}
+
+#[test]
+fn the_incident_page_recovers_from_a_failed_check_in_two_stages() {
+    let mut desk = Desk::new();
+    let dev = Desk::new();
+    let prod = Desk::new();
+    desk.names.push(("zk-dev:2181", dev.connect.clone()));
+    desk.names.push(("zk-prod:2181", prod.connect.clone()));
+    let page = format!("{MANUAL}/incidents/start.md");
+    play_section(&page, "Rehearse a failed check", &mut desk);
+    play_section(&page, "A health check has failed", &mut desk);
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn every_command_of_the_readme_does_what_it_says() {
 #[test]
 fn every_command_of_the_page_on_solr_does_what_the_page_says() {
     for version in [SOLR_9, SOLR_10] {
-        play_beside_solr(version, "docs/how-to/solr.md", 25);
+        play_beside_solr(version, "docs/adopt/solr.md", 25);
     }
 }
 

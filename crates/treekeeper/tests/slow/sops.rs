@@ -1,4 +1,4 @@
-//! Encrypted files with the real `sops`, configured as docs/how-to/encrypted-files.md says.
+//! Encrypted files with the real `sops`, configured as docs/secure/secrets.md says.
 #![allow(clippy::unwrap_used)]
 
 use std::process::Command;

@@ -13,10 +13,11 @@ pub fn documents() -> Vec<(String, String)> {
     let places = [
         "",
         "docs",
-        "docs/concepts",
-        "docs/how-to",
+        "docs/adopt",
+        "docs/deploy",
+        "docs/incidents",
         "docs/internals",
-        "docs/runbooks",
+        "docs/secure",
         "contrib/helm/treekeeper",
         "contrib/kubernetes",
         "contrib/systemd",
@@ -32,7 +33,11 @@ pub fn documents() -> Vec<(String, String)> {
             }
         }
     }
-    for name in ["docs/reference/servers.md", "docs/reference/tree-format.md"] {
+    for name in [
+        "docs/reference/servers.md",
+        "docs/reference/tree-format.md",
+        "docs/reference/upgrading.md",
+    ] {
         found.push((name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
     }
     found

@@ -1,6 +1,7 @@
 //! Runs every command of a page of the manual, in order, and compares its output with the page.
 //!
 //! A `console` block holds commands after `$ ` (continued after `> `), their output, and `[exit code N]` if that is not 0.
+//! The output omits `INFO` lines.
 //! Two kinds of comments are hidden from readers: `<!-- zookeeper: ... -->` is an action of another client (see
 //! `meanwhile`), and `<!-- setup: ... -->` is a shell command that must succeed, in which `await COMMAND` repeats a
 //! command until it does. `TREEKEEPER_WRITE_DOCS=1` writes the output into the page, to be reviewed before the commit.
@@ -9,6 +10,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use treekeeper_testkit::wire::client::named_chroot_on;
@@ -316,12 +318,39 @@ fn without_ids(text: &str) -> Vec<&str> {
         .collect()
 }
 
+/// Returns the output of a command without its `INFO` lines.
+fn without_info(output: &str) -> String {
+    let lines = output.split_inclusive('\n');
+    lines.filter(|line| !line.starts_with("INFO ")).collect()
+}
+
 /// Runs every command of a page.
 pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
-    let page = fs::read_to_string(path).unwrap();
+    let page = read_page(path);
+    play_text(path, &page, desk, commands_min);
+}
+
+/// Runs every command below a second-level heading.
+pub fn play_section(path: &str, heading: &str, desk: &mut Desk) {
+    let page = read_page(path);
+    let start = page.find(&format!("\n## {heading}\n")).expect(heading);
+    let rest = &page[start + 1..];
+    let end = rest.find("\n## ").unwrap_or(rest.len());
+    play_text(path, &rest[..end], desk, 0);
+}
+
+/// Guards the pages, since several tests can rewrite sections of the same one.
+static PAGES: Mutex<()> = Mutex::new(());
+
+fn read_page(path: &str) -> String {
+    let _guard = PAGES.lock().unwrap();
+    fs::read_to_string(path).unwrap()
+}
+
+fn play_text(path: &str, text: &str, desk: &mut Desk, commands_min: usize) {
     let mut written = String::new();
     let (mut commands, mut different) = (0, Vec::new());
-    for chunk in chunks(&page) {
+    for chunk in chunks(text) {
         match chunk {
             Chunk::Text(line) => written.push_str(&format!("{line}\n")),
             Chunk::Meanwhile(words) => {
@@ -340,6 +369,7 @@ pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
             } => {
                 commands += 1;
                 let (now, code) = desk.run(&lines.join("\n"));
+                let now = without_info(&now);
                 let command = format!("$ {}", lines.join("\n> "));
                 if code != exit_code {
                     different.push(format!(
@@ -358,7 +388,9 @@ pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
         }
     }
     if std::env::var_os("TREEKEEPER_WRITE_DOCS").is_some() {
-        fs::write(Path::new(path), written).unwrap();
+        let _guard = PAGES.lock().unwrap();
+        let page = fs::read_to_string(path).unwrap();
+        fs::write(Path::new(path), page.replacen(text, &written, 1)).unwrap();
     }
     assert!(commands > commands_min, "only {commands} commands were found");
     let is_rewritten = std::env::var_os("TREEKEEPER_WRITE_DOCS").is_some();

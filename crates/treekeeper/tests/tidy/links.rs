@@ -74,15 +74,34 @@ fn headings(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_page_that_a_source_names_exists() {
+fn every_page_and_anchor_that_a_source_names_exists() {
     let mut faults = Vec::new();
+    let mut texts = Vec::new();
     for source in all_sources() {
-        for rest in source.text.split("docs/").skip(1) {
+        texts.push((source.path.clone(), source.text.clone()));
+    }
+    for directory in [
+        "contrib",
+        "examples",
+        "scripts",
+        "crates/treekeeper-core/src/explain/texts",
+    ] {
+        for file in files_below(&root().join(directory)) {
+            // Binary files name no pages.
+            if let Ok(text) = std::fs::read_to_string(&file) {
+                texts.push((show(&file), text));
+            }
+        }
+    }
+
+    let manual = root().join("docs");
+    for (path, text) in texts {
+        for rest in text.split("docs/").skip(1) {
             let end =
-                rest.find(|character: char| !character.is_alphanumeric() && !"/-_.".contains(character));
+                rest.find(|character: char| !character.is_alphanumeric() && !"/-_.#".contains(character));
             let name = rest[..end.unwrap_or(rest.len())].trim_end_matches('.');
-            if name.ends_with(".md") && !root().join("docs").join(name).exists() {
-                faults.push(format!("{}: there is no docs/{name}", source.path));
+            if name.contains(".md") && !leads_somewhere(&manual, &manual, name) {
+                faults.push(format!("{path}: there is no docs/{name}"));
             }
         }
     }
@@ -94,10 +113,10 @@ fn a_link_that_leads_nowhere_is_seen() {
     let page = root().join("README.md");
     let leads = |target: &str| leads_somewhere(&page, &root(), target);
     assert!(
-        leads("docs/concepts/glossary.md")
+        leads("docs/how-it-works.md")
             && leads("https://example.com")
-            && leads("docs/concepts/glossary.md#glossary")
+            && leads("docs/how-it-works.md#glossary")
     );
-    assert!(!leads("docs/nowhere") && !leads("docs/concepts/glossary.md#nothing"));
+    assert!(!leads("docs/nowhere") && !leads("README.md#nothing"));
     assert_eq!(targets("a [b](c) and [d](e)\n```\n[f](g)\n```\n"), ["c", "e"]);
 }

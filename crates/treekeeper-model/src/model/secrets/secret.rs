@@ -1,6 +1,6 @@
 //! Detects secrets: by name and value together, by their shape, or by a key inside a text.
 //!
-//! This is the only matcher (docs/concepts/secrets.md); each output decides how to display a secret.
+//! This is the only matcher (docs/secure/secrets.md); each output decides how to display a secret.
 
 mod credentials;
 pub mod first_release;

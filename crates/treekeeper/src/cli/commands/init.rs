@@ -373,7 +373,7 @@ impl InitReply {
         };
         vec![
             format!("1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: {}", first.command),
-            "2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/how-to/encrypted-files.md).".to_owned(),
+            "2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).".to_owned(),
             "3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.".to_owned(),
         ]
     }

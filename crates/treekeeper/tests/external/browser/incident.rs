@@ -1,4 +1,4 @@
-//! One whole incident, as "A deploy has failed" in docs/runbooks/incidents.md describes it: two replicas, real agents, a browser.
+//! One whole incident, as "A host has failed" in docs/incidents/start.md describes it: two replicas, real agents, a browser.
 
 use serde_json::Value;
 use treekeeper_testkit::repository::Repository;

@@ -97,13 +97,13 @@ fn the_debian_package_is_clean_and_works_from_a_folder() {
     assert_eq!(String::from_utf8_lossy(&verify.stderr), "");
 }
 
-/// Runs the script of docs/how-to/ci.md, with a wrong checksum and with the right one.
+/// Runs the script of docs/deploy/pull-requests.md, with a wrong checksum and with the right one.
 #[test]
 fn the_script_for_ci_installs_the_tarball_only_with_its_checksum() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let package = package("tar", directory);
-    let page = read("docs/how-to/ci.md");
+    let page = read("docs/deploy/pull-requests.md");
     let (_, rest) = page.split_once("```sh\n").unwrap();
     let (script, _) = rest.split_once("```").unwrap();
     let script: Vec<&str> = script.lines().filter(|line| !line.starts_with("url=")).collect();

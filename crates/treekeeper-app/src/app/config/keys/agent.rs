@@ -55,7 +55,7 @@ pub struct AgentKeys {
     /// Not set: no port is opened.
     #[schemars(example = &"127.0.0.1:9110")]
     pub metrics: Option<String>,
-    /// Files to render from the tree, each with `path` and `from`; see docs/how-to/agent.md.
+    /// Files to render from the tree, each with `path` and `from`; see docs/deploy/agents.md.
     pub file: Vec<FileKeys>,
 }
 

@@ -48,7 +48,7 @@ pub struct Config {
     /// replaces whole znodes.
     pub overlay: Overlay,
     /// The lock style: "zktools", "kazoo" or "both". It only matters alongside a legacy syncer; see
-    /// docs/how-to/migration.md.
+    /// docs/adopt/migration.md.
     pub lock: LockStyle,
     /// How long a sync waits for the lock.
     #[default = "0s"]

@@ -111,7 +111,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
 
     To manage one of these:
       1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: treekeeper export --layout files --mount /config/shop,prod/db/password adopted/config-shop,prod-db-password
-      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/how-to/encrypted-files.md).
+      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).
       3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.
 
     To reload Solr's collections after a sync, add this to the machine configuration, with your URL:
@@ -241,7 +241,7 @@ fn chroots_and_files_that_exist_are_respected() {
 
     To manage one of these:
       1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: treekeeper export --layout files --mount '/app/s*' adopted/app-s-
-      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/how-to/encrypted-files.md).
+      2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).
       3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.
 
     To reload Solr's collections after a sync, add this to the machine configuration, with your URL:

@@ -52,8 +52,9 @@ fn every_command_in_scripts_units_and_manifests_has_known_arguments() {
 
 #[test]
 fn the_script_for_tests_with_a_server_works() {
-    let page = fs::read_to_string(root().join("docs/how-to/dev-server.md")).unwrap();
-    let script = blocks("sh", &page)[0]
+    let page = fs::read_to_string(root().join("docs/deploy/pull-requests.md")).unwrap();
+    let (_, section) = page.split_once("## Test without Java").unwrap();
+    let script = blocks("sh", section)[0]
         .replace("--import", "--listen 127.0.0.1:0 --import")
         // The test must not depend on the usual port.
         .replace("127.0.0.1:2181", "$(cut -d ' ' -f 4 server.log)");

@@ -3,6 +3,8 @@
 // A broken case must end the test, in helpers as well.
 #![allow(clippy::unwrap_used)]
 
+use std::collections::BTreeMap;
+
 use treekeeper_core::explain::EXITS;
 
 use crate::support::documents::hold;
@@ -28,15 +30,81 @@ fn block(kind: &str, text: &str) -> String {
     format!("```{kind}\n{}\n```\n", text.trim_end())
 }
 
-/// Adds the help of a command and of those below it.
-fn add_commands(page: &mut String, treekeeper: &Treekeeper, above: &[&str]) {
+/// Returns the name and the help of every command below `above`.
+fn helps(treekeeper: &Treekeeper, above: &[&str]) -> Vec<(String, String)> {
     let topic = if above.is_empty() { &["commands"] } else { above };
     let help = treekeeper.stdout(&[&["help"], topic].concat());
+    let names = listed(&help);
+    let mut found = Vec::new();
     if !above.is_empty() {
-        page.push_str(&format!("\n## {}\n\n{}", above.join(" "), block("text", &help)));
+        found.push((above.join(" "), help));
     }
-    for name in listed(&help) {
-        add_commands(page, treekeeper, &[above, &[name.as_str()]].concat());
+    for name in names {
+        found.extend(helps(treekeeper, &[above, &[name.as_str()]].concat()));
+    }
+    found
+}
+
+/// Splits a help text into options with their descriptions, and other lines.
+fn entries(help: &str) -> Vec<String> {
+    let mut entries: Vec<String> = Vec::new();
+    for line in help.split_inclusive('\n') {
+        let continues = line.trim().is_empty() || line.starts_with("          ");
+        match entries.last_mut() {
+            Some(entry) if continues => entry.push_str(line),
+            _ => entries.push(line.to_owned()),
+        }
+    }
+    entries
+}
+
+/// Returns the long name of the option that an entry describes.
+fn option_name(entry: &str) -> Option<&str> {
+    if !entry.starts_with("  -") && !entry.starts_with("      --") {
+        return None;
+    }
+    entry.split_whitespace().find(|word| word.starts_with("--"))
+}
+
+/// Adds the help of every command. An option that an earlier command describes in the same words becomes a link.
+fn add_commands(page: &mut String, treekeeper: &Treekeeper) {
+    let mut described: BTreeMap<String, String> = BTreeMap::new();
+    for (command, help) in helps(treekeeper, &[]) {
+        let mut text = String::new();
+        let mut heading = String::new();
+        let mut shared: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for entry in entries(&help) {
+            let name = option_name(&entry);
+            if name == Some("--help") || entry.starts_with("Options of every command") {
+                continue;
+            }
+
+            // A heading is printed with its first remaining entry.
+            if !entry.starts_with(' ') {
+                heading.clear();
+                if entry.ends_with(":\n") && !entry.contains(' ') {
+                    heading = entry;
+                    continue;
+                }
+            }
+            if let Some(name) = name {
+                let first = described
+                    .entry(entry.trim().to_owned())
+                    .or_insert_with(|| command.clone());
+                if *first != command {
+                    shared.entry(first.clone()).or_default().push(format!("`{name}`"));
+                    continue;
+                }
+            }
+            text.push_str(&std::mem::take(&mut heading));
+            text.push_str(&entry);
+        }
+
+        page.push_str(&format!("\n## {command}\n\n{}", block("text", &text)));
+        for (first, names) in shared {
+            let anchor = first.replace(' ', "-");
+            page.push_str(&format!("\nAs in [{first}](#{anchor}): {}.\n", names.join(", ")));
+        }
     }
 }
 
@@ -44,7 +112,7 @@ fn add_commands(page: &mut String, treekeeper: &Treekeeper, above: &[&str]) {
 fn the_page_of_the_commands_is_their_help() {
     let treekeeper = Treekeeper::offline();
     let mut page = "# Commands\n\n\
-                    `treekeeper help COMMAND` prints what is here, `treekeeper man` writes manual pages.\n\
+                    `treekeeper help COMMAND` prints all options of a command, and `treekeeper man` writes manual pages.\n\
                     Data goes to standard output, everything else to standard error.\n\
                     With `--json` every command prints one object, also when it fails, with `schema`, `outcome` and `codes`; \
                     [docs/schema](../schema) has a JSON Schema for each.\n\
@@ -56,7 +124,7 @@ fn the_page_of_the_commands_is_their_help() {
         "\n## Options of every command\n\n{}",
         block("text", &options)
     ));
-    add_commands(&mut page, &treekeeper, &[]);
+    add_commands(&mut page, &treekeeper);
     assert!(page.contains("\n## lock show\n"), "{page}");
     hold("reference/commands.md", &page);
 }

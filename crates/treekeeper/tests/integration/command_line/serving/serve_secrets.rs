@@ -1,4 +1,4 @@
-//! Secrets of every kind in docs/concepts/secrets.md are planted, and no route, page, message, notification or znode of ours has one.
+//! Secrets of every kind in docs/secure/secrets.md are planted, and no route, page, message, notification or znode of ours has one.
 
 use treekeeper_testkit::waiting::wait;
 

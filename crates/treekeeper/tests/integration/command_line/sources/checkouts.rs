@@ -90,7 +90,7 @@ fn the_commands_of_the_example_workflow_pass() {
     let scene = adopted();
     let snapshot = scene.repository.place("snapshot.json");
     let mut outputs = Vec::new();
-    for (number, job) in include_str!("../../../../../../docs/how-to/ci.md")
+    for (number, job) in include_str!("../../../../../../docs/deploy/pull-requests.md")
         .split("uses: actions/checkout")
         .skip(1)
         .enumerate()

@@ -104,7 +104,7 @@ impl Repository {
         }
         self.git(&["add", "--all", "--force", "."]);
         // The directory's name makes the root commit unique: it is a repository's identity.
-        self.commit_index(&format!("a tree of {}", self.path().display()))
+        self.commit_index(&format!("Edit\n\nThe tree of {}.", self.path().display()))
     }
 
     /// Commits what is staged, and returns the commit's id.

@@ -7,7 +7,7 @@ mod configsets;
 mod doctor;
 
 pub use client::{Solr, SolrLogin};
-pub use collections::read_for_plan;
+pub use collections::{read_collections, read_for_plan};
 pub use configsets::LiveConfigsets;
 pub use doctor::findings;
 

@@ -178,7 +178,10 @@ fn clear(
     if let Some(target) = &target {
         clearance.revision = Some(target.commit.to_string());
         clearance.is_fetched = true;
-        clearance.gates.withheld.extend(withheld(target, rules));
+        clearance
+            .gates
+            .withheld
+            .extend(withheld(target, trigger, evidence));
     } else if let Some(reviewed) = &request.reviewed {
         clearance.revision = Some(reviewed.to_string());
     }
@@ -235,33 +238,43 @@ fn unreadable_pauses(
     let wait = evidence
         .fleet()
         .and_then(|(facts, member)| facts.unread_stops(member));
-    Ok(wait.map(|wait| (wait.to_string(), remedy(&wait, None))))
+    Ok(wait.map(|wait| (wait.to_string(), remedy(&wait))))
 }
 
 /// Returns the blocker of a target that has to wait.
-fn withheld(SyncTarget { commit, wait }: &SyncTarget, rules: &ServiceRules) -> Option<Withheld> {
+fn withheld(
+    SyncTarget { commit, wait }: &SyncTarget,
+    trigger: &Trigger,
+    evidence: &Evidence,
+) -> Option<Withheld> {
     let wait = wait.as_ref()?;
-    let promotion = rules
-        .stage
-        .as_ref()
-        .map(|stage| (stage.name.clone(), commit.clone()));
+    // Trying a promotion copies the facts, which is too slow for the polls of a large fleet.
+    let is_skippable =
+        || !trigger.is_poll() && target::promoted(commit, evidence).is_some_and(|after| after.wait.is_none());
+    let lift = match (wait, &evidence.rules.stage) {
+        (Wait::Approval { stage }, _) => LiftBlocker::Approval {
+            stage: stage.clone(),
+            commit: commit.clone(),
+        },
+        (Wait::Rejected(_), _) => LiftBlocker::Rejected(commit.clone()),
+        (Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::UnreadStops { .. }, _) => remedy(wait),
+        (_, Some(stage)) if is_skippable() => {
+            LiftBlocker::Promotion(Some((stage.name.clone(), commit.clone())))
+        }
+        _ => remedy(wait),
+    };
     Some(Withheld {
         commit: commit.clone(),
         why: wait.to_string(),
-        lift: remedy(wait, promotion),
+        lift,
     })
 }
 
-/// Returns the step that ends a wait. `promotion` is the stage and the commit that `promote` would take.
-fn remedy(wait: &Wait, promotion: Option<(String, Revision)>) -> LiftBlocker {
+/// Returns the next step for a wait that no command ends.
+fn remedy(wait: &Wait) -> LiftBlocker {
     match wait {
         Wait::UnreadStops { cluster, .. } => LiftBlocker::UnreadStops(cluster.clone()),
-        Wait::Rejected(_) => promotion.map_or(LiftBlocker::Promotion(None), |(_, commit)| {
-            LiftBlocker::Rejected(commit)
-        }),
-        // A promotion does not skip these.
-        Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::Stopped { .. } => LiftBlocker::Promotion(None),
-        _ => LiftBlocker::Promotion(promotion),
+        _ => LiftBlocker::Promotion(None),
     }
 }
 

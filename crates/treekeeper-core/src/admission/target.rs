@@ -123,7 +123,7 @@ fn in_stage(request: &SyncRequest, evidence: &Evidence) -> Option<SyncTarget> {
 }
 
 /// Returns the target as it would be after `promote`; `None` if that command would itself be refused.
-fn promoted(commit: &Revision, evidence: &Evidence) -> Option<SyncTarget> {
+pub(super) fn promoted(commit: &Revision, evidence: &Evidence) -> Option<SyncTarget> {
     let (facts, member) = evidence.fleet()?;
     let promotion = facts
         .approval(

@@ -64,7 +64,9 @@ pub(super) async fn view(
     Extension(site): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
-    answer::json(StatusCode::OK, &Reply::ok(site.fleet_report(&caller)))
+    let mut report = site.fleet_report(&caller);
+    report.subjects = site.reader().subjects(report.commits()).await;
+    answer::json(StatusCode::OK, &Reply::ok(report))
 }
 
 /// Returns the plans of a commit, with identical ones folded.

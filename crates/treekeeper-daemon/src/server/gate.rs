@@ -81,7 +81,7 @@ impl RouteScope {
             "/api/v1/openapi.json",
         ];
         match path {
-            "/" | "/metrics" | "/api/v1/events" => RouteScope::Either,
+            "/" | "/refresh" | "/metrics" | "/api/v1/events" => RouteScope::Either,
             _ if FLEET.iter().any(|start| path.starts_with(start)) => RouteScope::Fleet,
             _ => RouteScope::Cluster,
         }
@@ -190,10 +190,13 @@ async fn admitted(
         AccessPolicy::Form(action) | AccessPolicy::May(action) => action,
     };
     let shown = shown(site, headers).await;
-    if matches!(shown, Credentials::Cookie(_))
-        && !request.method.is_safe()
-        && !browser::is_from_here(headers, host)
-    {
+    // Without tokens, a viewer's form needs no cookie, so any site could submit it.
+    let is_ambient = match shown {
+        Credentials::Cookie(_) => true,
+        Credentials::Nothing => admits == AccessPolicy::Form(Role::Viewer),
+        Credentials::Token(_) => false,
+    };
+    if is_ambient && !request.method.is_safe() && !browser::is_from_here(headers, host) {
         return Err(elsewhere().into());
     }
     permitted(site, shown, (action, reach)).map_err(|refused| match admits {

@@ -56,6 +56,11 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
             AccessPolicy::Readers,
             get(pages::fleet_commit::page),
         ),
+        (
+            "/refresh",
+            AccessPolicy::Form(Role::Viewer),
+            post(pages::refresh::submit),
+        ),
         ("/plan", AccessPolicy::Readers, get(pages::plan::plan)),
         ("/drift", AccessPolicy::Readers, get(pages::plan::drift)),
         ("/tree", AccessPolicy::Readers, get(pages::tree::tree)),

@@ -8,6 +8,7 @@ use treekeeper_core::action::ActionRequest;
 use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
+use treekeeper_core::gate::Expected;
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityReport;
@@ -169,6 +170,18 @@ impl Handle {
     pub fn configure(&self, settings: Settings) {
         self.controls.settings.set(settings.of_core());
         self.settings.send_replace(settings);
+    }
+
+    /// Returns whether the configuration has `[solr]`.
+    pub fn has_solr(&self) -> bool {
+        self.settings.borrow().syncer.solr.is_some()
+    }
+
+    /// Returns whether the configuration requires any host.
+    pub fn requires_hosts(&self) -> bool {
+        let settings = self.settings.borrow();
+        let rules = &settings.syncer.policy.hosts;
+        rules.min > 0 || !rules.canaries.is_empty() || matches!(rules.expected, Expected::Listed(_))
     }
 
     /// Returns the last activities.

@@ -17,6 +17,7 @@ use treekeeper_core::controller::rollback::Target;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::report::history::Commits;
+use treekeeper_core::report::subjects::Subjects;
 
 use super::Settings;
 use super::handle::Snapshot;
@@ -95,7 +96,11 @@ impl Reader {
     pub async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let published = || StatusAnswer::published(self.sources.snapshot.borrow().report.clone());
         match query {
-            Query::Status { fetch: false } => return Ok(Arc::new(Answer::Status(published()))),
+            Query::Status { fetch: false } => {
+                let mut answer = published();
+                answer.subjects = self.subjects(answer.status.commits()).await;
+                return Ok(Arc::new(Answer::Status(answer)));
+            }
             Query::Monitor => return Ok(Arc::new(Answer::Monitor(published()))),
             _ => {}
         }
@@ -112,6 +117,14 @@ impl Reader {
     pub async fn commits(&self, ids: Vec<String>) -> Commits {
         let _turn = self.sources.reads.acquire().await;
         self.sources.service.commits(ids).await
+    }
+
+    /// Returns the subjects of commits, or none while other reads are running: a status never waits for those.
+    pub async fn subjects(&self, ids: Vec<String>) -> Subjects {
+        match self.sources.reads.try_acquire() {
+            Ok(_turn) => self.sources.service.subjects(ids).await,
+            Err(_) => Subjects::default(),
+        }
     }
 
     /// Ends the session and every query.

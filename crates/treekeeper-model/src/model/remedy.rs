@@ -86,6 +86,8 @@ pub enum LiftBlocker {
     FailedCommit,
     /// A commit that has failed, or was rejected, in a stage.
     Rejected(crate::model::Revision),
+    /// The stage requires an approval of the commit.
+    Approval { stage: String, commit: super::Revision },
     /// The stage may not deploy the commit yet.
     Promotion(Option<(String, super::Revision)>),
     /// The cluster belongs to a stage that the configuration lacks.

@@ -266,6 +266,10 @@ impl Blocker {
 
     /// Returns the next step that lifts the blocker.
     pub fn remedy(&self) -> Remedy {
+        self.lift().into()
+    }
+
+    pub(crate) fn lift(&self) -> LiftBlocker {
         match self {
             Blocker::Stopped { .. } => LiftBlocker::Stop,
             Blocker::NotConverged { actual: None, .. } => LiftBlocker::SilentHosts,
@@ -306,7 +310,6 @@ impl Blocker {
             Blocker::Vetoed { .. } => LiftBlocker::Veto,
             Blocker::Withheld(withheld) => withheld.lift.clone(),
         }
-        .into()
     }
 }
 

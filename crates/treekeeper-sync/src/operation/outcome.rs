@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::{Backup, CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
+use crate::action::SyncBody;
 use crate::gate::Blocker;
 use crate::model::RootScope;
 use crate::model::cluster::ClusterState;
@@ -163,6 +164,8 @@ pub struct Receipt {
     pub is_rollback: bool,
     /// The commit, once it was resolved.
     pub revision: Option<Revision>,
+    /// The commit's subject, if it was looked up.
+    pub subject: Option<String>,
     /// The commit's branch, unless the commit was named.
     pub branch: Option<String>,
     /// The commit's tree files, and its mounted files and directories.
@@ -188,6 +191,10 @@ pub struct Receipt {
     pub needs_repair: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
     pub blockers: Vec<Blocker>,
+    /// The blockers behind those of a refusal, which the sync would meet once they are overridden; `None` if unknown.
+    pub later_blockers: Option<Vec<Blocker>>,
+    /// The operator's options, which hints repeat.
+    pub requested: SyncBody,
     /// The cluster state that the plan is based on, if the plan was made to be shown.
     pub base: Option<PlanBase>,
     /// The result of the server-side dry run, if there was one.
@@ -251,6 +258,24 @@ impl Receipt {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }
+    }
+
+    /// Returns the blockers that have refused a sync, or that would refuse a sync of the plan.
+    pub fn found_blockers(&self) -> &[Blocker] {
+        match &self.outcome {
+            Outcome::Refused(blockers) => blockers,
+            _ => &self.blockers,
+        }
+    }
+
+    /// Returns every blocker; `None` if the sync was refused before its plan, and the plan's blockers are unknown.
+    pub fn all_blockers(&self) -> Option<Vec<Blocker>> {
+        let later = match &self.later_blockers {
+            Some(later) => later.as_slice(),
+            None if self.plan.is_some() => &[],
+            None => return None,
+        };
+        Some([self.found_blockers(), later].concat())
     }
 
     /// Adds the notes that the receipt does not have yet.

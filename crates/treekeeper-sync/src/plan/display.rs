@@ -50,6 +50,8 @@ pub struct DisplayOptions<'a> {
     pub last_writes: &'a [Option<LastWrite>],
     /// The origins of the changes, if known; drift is then shown separately.
     pub origins: Option<&'a Origins>,
+    /// Whether all changes revert drift.
+    pub is_drift: bool,
     /// Whether the plan was already applied; if so, the summary of the planned changes is omitted.
     pub is_done: bool,
     /// The hint on how to delete an orphan; nothing is printed if it is empty.
@@ -63,6 +65,7 @@ impl<'a> DisplayOptions<'a> {
         PropertyView {
             secrets,
             width: self.value_width,
+            is_drift: self.is_drift,
         }
     }
 }
@@ -78,7 +81,11 @@ pub fn write_plan(
         out,
         style: options.style,
     };
-    let mut display = Display { out, options };
+    let mut display = Display {
+        out,
+        options,
+        is_compact: true,
+    };
     match options.origins.filter(|origins| origins.has_drift()) {
         None => display.changes(plan, None)?,
         Some(origins) => {
@@ -104,6 +111,7 @@ pub fn change_lines(plan: &Plan, place: usize, options: &DisplayOptions<'_>) -> 
     let mut display = Display {
         out: &mut lines,
         options,
+        is_compact: false,
     };
     // Appending to a list cannot fail.
     let _ = display.change(plan, place, None);
@@ -116,6 +124,7 @@ pub fn rest_lines(plan: &Plan, options: &DisplayOptions<'_>) -> Vec<(Colour, Str
     let mut display = Display {
         out: &mut lines,
         options,
+        is_compact: false,
     };
     let _ = display.rest(plan, ACLS_ON_A_PAGE_MAX);
     lines
@@ -301,6 +310,8 @@ type Part<'a> = Option<(&'a Origins, Origin)>;
 struct Display<'a, S> {
     out: &'a mut S,
     options: &'a DisplayOptions<'a>,
+    /// Whether a short change shares the line of its path.
+    is_compact: bool,
 }
 
 impl<S: LineSink> Display<'_, S> {
@@ -390,10 +401,14 @@ impl<S: LineSink> Display<'_, S> {
             return Ok(());
         }
         let last_write = self.options.last_writes.get(place).copied().flatten();
-        let path = escaped(change.path().as_str()) + &last_write.map(last_write_text).unwrap_or_default();
-        let view = self
+        let written = last_write.map(last_write_text).unwrap_or_default();
+        let name = escaped(change.path().as_str());
+        let path = format!("{name}{written}");
+        let mut view = self
             .options
             .properties(plan.secrets_of(change, self.options.secrets));
+        view.is_drift |= matches!(part, Some((_, Origin::Drift)));
+
         match change {
             Change::Create { .. } if plan.secret.has(change.path()) => {
                 self.line(Colour::Green, &format!("+ {path}"))?;
@@ -415,12 +430,19 @@ impl<S: LineSink> Display<'_, S> {
                 Ok(())
             }
             Change::Set { data, old, .. } => {
-                self.line(Colour::Yellow, &format!("~ {path}"))?;
                 let mut found = property_changes(old, data);
                 if let Some((origins, part)) = part {
                     origins.keep(place, data, part, &mut found.changes);
                 }
                 let view = view.among(&[&found.naming]);
+                if self.is_compact
+                    && let [PropertyChange::Change(key, old, new)] = found.changes.as_slice()
+                    && let Some(sides) = view.short_change(key, old, new)
+                {
+                    return self.line(Colour::Yellow, &format!("~ {name}: {sides}{written}"));
+                }
+
+                self.line(Colour::Yellow, &format!("~ {path}"))?;
                 for change in &found.changes {
                     self.property_change(change, view)?;
                 }

@@ -29,6 +29,8 @@ const WHOLE_LINES_MAX: usize = 20;
 const RAW_LABEL: &str = "text";
 /// The minimum length to which a run of lines of one kind is cut.
 const RUN_MIN: usize = 5;
+/// The longest text whose change is shown beside its path.
+const SHORT_BYTES_MAX: usize = 40;
 /// Two lists or JSON texts up to this length are shown side by side.
 const PAIR_MAX: usize = 120;
 
@@ -38,6 +40,8 @@ pub struct PropertyView<'a> {
     pub secrets: Secrets<'a>,
     /// The maximum number of characters shown of a value; `None` shows the whole value.
     pub width: Option<usize>,
+    /// Whether the old value is drift, and the new one that of the deployed commit.
+    pub is_drift: bool,
 }
 
 /// One line of a change.
@@ -122,6 +126,36 @@ impl PropertyView<'_> {
         match self.width {
             Some(_) if lines.len() > LINES_MAX => shortened(lines),
             _ => lines,
+        }
+    }
+
+    /// Returns the change of a znode that holds one short line of text, such as `8080 -> 9090`.
+    pub(super) fn short_change(&self, key: &Text, old: &Value, new: &Value) -> Option<String> {
+        if !is_raw(key, old) || !is_raw(key, new) {
+            return None;
+        }
+        let old = shown_text(key, old, self.secrets)?;
+        let new = shown_text(key, new, self.secrets)?;
+        let (old, new) = old
+            .strip_suffix('\n')
+            .zip(new.strip_suffix('\n'))
+            .unwrap_or((old, new));
+
+        // Without quotes, blanks and control characters would be invisible or ambiguous.
+        let is_plain = |text: &str| {
+            (1..=SHORT_BYTES_MAX).contains(&text.len())
+                && text.split(' ').all(|word| !word.is_empty() && word != "->")
+                && text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic())
+                && self.secrets.text(text) == text
+        };
+        (is_plain(old) && is_plain(new)).then(|| self.sides(old, new))
+    }
+
+    fn sides(&self, old: &str, new: &str) -> String {
+        if self.is_drift {
+            format!("live {old}, git {new}")
+        } else {
+            format!("{old} -> {new}")
         }
     }
 
@@ -280,6 +314,7 @@ impl PropertyView<'_> {
             excerpt::beside(&new_text, &old_text, self.width),
         );
         match link(key) {
+            _ if self.is_drift => format!("{label}: {}", self.sides(&old_text, &new_text)),
             // An arrow between the targets would read as part of the link.
             Some(_) => format!("{start}{new_text} (was {old_text})"),
             None => format!("{start}{old_text} -> {new_text}"),

@@ -114,7 +114,12 @@ impl fmt::Display for TakeoverLosses {
             counted(self.znodes, "znode", "znodes"),
             counted(self.properties, "property", "properties"),
         ];
+        let verb = if self.znodes + self.properties == 1 {
+            "is"
+        } else {
+            "are"
+        };
         let held: Vec<String> = held.into_iter().flatten().collect();
-        write!(formatter, " {} that no tree file defines", held.join(" and "))
+        write!(formatter, " {} that {verb} not in git", held.join(" and "))
     }
 }

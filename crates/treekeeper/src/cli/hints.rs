@@ -3,7 +3,6 @@
 use std::sync::{LazyLock, PoisonError, RwLock};
 
 use serde_json::Value;
-use treekeeper_core::action::Overrides;
 use treekeeper_core::report::hint::{Invocation, Scope};
 
 use super::log_format;
@@ -13,30 +12,6 @@ static READER: LazyLock<RwLock<Invocation>> = LazyLock::new(RwLock::default);
 /// Adds options to the commands in hints.
 pub fn add(change: impl FnOnce(&mut Invocation)) {
     change(&mut READER.write().unwrap_or_else(PoisonError::into_inner));
-}
-
-/// Adds the user's own arguments to the hints that repeat a sync or an `apply` with one more option.
-pub fn repeat(command: &'static str, revision: Option<&str>, overrides: &Overrides) {
-    let scope = Scope::Command(command);
-    add(|reader| {
-        reader.add(scope, "--revision", revision);
-        reader.add(scope, "--allow-delete", overrides.allow_delete);
-        reader.add_switch(scope, "--allow-rewind", overrides.allow_rewind);
-        reader.add_switch(scope, "--adopt", overrides.adopt);
-        reader.add_switch(scope, "--prune-roots", overrides.prune_roots);
-        reader.add_switch(scope, "--outside-stages", overrides.outside_stages);
-        let lists = [
-            ("--take-over", &overrides.take_over),
-            ("--overwrite", &overrides.overwrite),
-            ("--allow-reindex", &overrides.allow_reindex),
-            ("--remove-configset", &overrides.remove_configset),
-        ];
-        for (flag, values) in lists {
-            values
-                .iter()
-                .for_each(|value| reader.add(scope, flag, Some(value)));
-        }
-    });
 }
 
 /// Returns the options for hints. On a daemon's cluster thread, they include the cluster's name.
@@ -78,3 +53,7 @@ pub fn render(reply: &mut Value) {
         }
     }
 }
+
+#[cfg(test)]
+#[cfg(all(feature = "agent", feature = "serve"))]
+mod tests;

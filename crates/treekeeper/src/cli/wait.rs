@@ -9,6 +9,7 @@ use treekeeper_core::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::{Command, Line};
 
 use super::client::perform;
@@ -37,6 +38,15 @@ pub struct WaitArgs {
 }
 
 impl WaitArgs {
+    /// Repeats these options in the syncs that hints suggest.
+    pub fn add_to(self, reader: &mut Invocation) {
+        reader.add_switch(Scope::Command("sync"), "--wait", self.wait);
+        let timeout = self
+            .wait_timeout
+            .map(|timeout| format!("{}s", timeout.as_millis().div_ceil(1_000)));
+        reader.add(Scope::Command("sync"), "--wait-timeout", timeout);
+    }
+
     /// Runs a sync, locally or through a daemon, and then waits for its commit.
     ///
     /// # Errors

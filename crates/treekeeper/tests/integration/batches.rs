@@ -326,7 +326,7 @@ fn a_version_written_by_hand_in_the_middle_ends_the_batches() {
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1009]: another client changed the version or the state while the batches were being applied; 2 of N batches were applied, which is marked as incomplete
-    hint: `treekeeper status` shows the current state; run `treekeeper sync --allow-delete 55` to repair it
+    hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.version(), "by-hand");
     assert_eq!(tree(&scene), stopped);
@@ -467,7 +467,7 @@ fn a_lock_lost_in_the_middle_leaves_the_marker() {
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1111]: the cluster lock was lost while the plan was being applied; 2 of N batches were applied, which is marked as incomplete
-    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync --allow-delete 55` to repair it
+    hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.version(), false);
     assert_eq!(scene.phase(), format!("applying 2/{steps}"));
@@ -489,7 +489,7 @@ fn a_session_that_expires_in_the_middle_leaves_the_marker() {
     let steps = steps(&scene);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1102]: the session was lost while the plan was being applied; 3 of N batches were applied, which is marked as incomplete
-    hint: run `treekeeper sync --allow-delete 55` to repair it
+    hint: run `treekeeper sync` to repair it
     ");
     assert_eq!(scene.phase(), format!("applying 3/{steps}"));
     scene.sync(&[]).expect(0);

@@ -185,7 +185,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     replica.order(Action::Sync(SyncBody::default())).unwrap();
     waiting::wait("the sync", || scene.version() == second);
     replica.wait_for("in-sync");
-    assert_snapshot!(replica.said(&[&first, &second]), @"
+    assert_snapshot!(replica.said(&[&first, &second]), @r#"
     Stop: ALL STOP: no host deploys and no sync runs.
     Resume: Resumed: hosts should run COMMIT.
     Abort: Aborting the running operation.
@@ -194,9 +194,9 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     Resume: the hosts are not stopped or paused: their version is COMMIT.
     Sync: queued for the leader.
     Sync: begins.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -269,15 +269,15 @@ fn a_standby_gives_orders_to_the_leader() {
     waiting::wait("orders to be forgotten", || {
         scene.session.children("/treekeeper/requests").is_empty()
     });
-    assert_snapshot!(leader.said(&[&first, &second]), @"
+    assert_snapshot!(leader.said(&[&first, &second]), @r#"
     The tree is in sync.
     Sync: begins.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    Sync: Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Rollback 1: begins.
-    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    Rollback 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction.
-    ");
+    Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
+    Rollback 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
+    "#);
     assert_snapshot!(scene.direct.stdout(&["history"]).matches(" jim").count(), @"2");
 }
 

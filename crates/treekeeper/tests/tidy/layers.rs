@@ -23,13 +23,13 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
     (
         "treekeeper-sync",
         &[
-            ("access", 1),
+            ("access", 0),
             ("plan", 1),
             ("snapshot", 1),
             ("solr", 1),
             ("gate", 1),
             ("operation", 2),
-            ("action", 2),
+            ("action", 1),
             ("intervention", 2),
             ("convergence", 2),
             ("exchange", 3),

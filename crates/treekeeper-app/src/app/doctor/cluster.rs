@@ -100,8 +100,7 @@ pub fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
-        "repeat any lost rollback, stop or pause; review the differences with `treekeeper diff`, and repair them \
-         with `treekeeper sync --repair`",
+        "repeat any lost rollback, stop or pause; `treekeeper diff` shows the differences, and how to repair them",
     )
 }
 

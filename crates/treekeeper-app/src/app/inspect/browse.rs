@@ -1,20 +1,24 @@
 //! Browses the live tree: reads one znode or a page of its children, or searches the managed znodes.
 
+use std::collections::BTreeSet;
+
 use treekeeper_core::model::LiveTree;
 use treekeeper_core::model::backup::is_backup;
 use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::{MASK, Neighbors, SecretNames};
 use treekeeper_core::model::{LiveNode, NodeData, Tree, ZnodePath, decode, printable};
-use treekeeper_core::model::{Ownership, Revision};
+use treekeeper_core::model::{Ownership, Revision, SecretPaths};
 use treekeeper_core::operation::{Depth, Scope};
 use treekeeper_core::plan::display::property_text;
 use treekeeper_core::plan::json::write_data;
 use treekeeper_core::plan::text_view::{NumberedLine, numbered_lines};
 use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
+use treekeeper_core::solr::SolrCloud;
 
 use crate::app::problem::Problem;
+use crate::solr::read_collections;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
 
 /// The longest JSON of a znode's properties that is shown in full.
@@ -23,6 +27,22 @@ const PROPERTIES_BYTES_MAX: usize = 64 * 1024;
 const CHILDREN_MAX: usize = 200;
 /// The maximum number of search results.
 const HITS_MAX: usize = 200;
+/// The number of znodes whose values are in memory at once: each can have a megabyte.
+const VALUES_READ_MAX: usize = 25;
+/// The size of an excerpt, which must fit into a row of a table.
+const EXCERPT_LINES_MAX: usize = 4;
+const EXCERPT_WIDTH_MAX: usize = 120;
+
+/// The start of a znode's value, with its secrets masked.
+#[derive(Clone, Debug)]
+pub enum ValueExcerpt {
+    /// The first lines, and the number of omitted lines.
+    Lines(Vec<String>, usize),
+    /// The size in bytes of a value that is too large to be summarized.
+    Large(usize),
+    /// The znode may not be read, or was just deleted.
+    Unreadable,
+}
 
 /// The details of a znode, with its secrets masked.
 #[derive(Clone, Debug)]
@@ -56,11 +76,7 @@ pub async fn znode(
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let decrypted = zk::decrypted(session).await?;
-    let shown = match () {
-        () if is_backup(path) => &[],
-        () if decrypted.has(path) => MASK.as_bytes(),
-        () => &found.data[..],
-    };
+    let shown = visible_data(path, &found.data, &decrypted);
     let scope = Scope::new(Vec::new(), Neighbors::paths(path));
     let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
     let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
@@ -133,6 +149,114 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
             })
             .collect(),
     })
+}
+
+/// Reads an excerpt of each znode, masked as [`znode`] masks it.
+///
+/// # Errors
+/// Fails if the session is lost.
+pub async fn values(
+    session: &Session,
+    paths: &[ZnodePath],
+    secret_names: &SecretNames,
+) -> Result<Vec<ValueExcerpt>, Problem> {
+    let mut excerpts = Vec::new();
+    for chunk in paths.chunks(VALUES_READ_MAX) {
+        let neighbors = chunk.iter().flat_map(Neighbors::paths);
+        let tree = read_nodes(session, neighbors.chain(chunk.iter().cloned()).collect()).await?;
+        // This list is read last, because a sync adds a znode to it before writing the data.
+        let decrypted = zk::decrypted(session).await?;
+
+        for path in chunk {
+            excerpts.push(excerpt(&tree, path, &decrypted, secret_names));
+        }
+    }
+    Ok(excerpts)
+}
+
+/// Reads each SolrCloud with its root: the cluster's root, or a managed root or its ancestor that has `configs`.
+///
+/// # Errors
+/// Fails if the session is lost.
+pub async fn collections(session: &Session) -> Result<Vec<(ZnodePath, SolrCloud)>, Problem> {
+    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let managed = cluster.state.state().map(|state| &*state.roots);
+    let mut candidates = BTreeSet::new();
+    for root in managed.into_iter().flatten() {
+        let mut path = ZnodePath::root();
+        for name in root.split('/').take_while(|name| *name != "configs") {
+            path = path.join(name);
+            candidates.insert(path.clone());
+        }
+    }
+
+    let found = read_nodes(
+        session,
+        candidates.iter().map(|path| path.join("configs")).collect(),
+    )
+    .await?;
+    candidates.retain(|path| found.find(&path.join("configs")).is_some());
+    candidates.insert(ZnodePath::root());
+
+    let roots = Vec::from_iter(candidates);
+    let tree = read_collections(session, &roots).await?;
+    Ok(roots
+        .iter()
+        .map(|root| (root.clone(), SolrCloud::of(root, &tree)))
+        .collect())
+}
+
+async fn read_nodes(session: &Session, paths: BTreeSet<ZnodePath>) -> Result<LiveTree, ZkError> {
+    let scope = Scope::new(Vec::new(), Vec::from_iter(paths));
+    let empty = Tree::new(LiveNode::unread());
+    zk::observe_more(
+        session,
+        empty,
+        &scope,
+        ReadMethod::Batched,
+        &ExpectedChildren::default(),
+    )
+    .await
+}
+
+/// Returns the data of a znode, unless they are a backup or were decrypted.
+fn visible_data<'a>(path: &ZnodePath, data: &'a [u8], decrypted: &SecretPaths) -> &'a [u8] {
+    if is_backup(path) {
+        &[]
+    } else if decrypted.has(path) {
+        MASK.as_bytes()
+    } else {
+        data
+    }
+}
+
+fn excerpt(tree: &LiveTree, path: &ZnodePath, decrypted: &SecretPaths, names: &SecretNames) -> ValueExcerpt {
+    let node = tree.find(path).map(|id| tree.content(id));
+    let Some(node) = node.filter(|node| !node.is_unread()) else {
+        return ValueExcerpt::Unreadable;
+    };
+    let data = visible_data(path, &node.data, decrypted);
+    if data.len() > PROPERTIES_BYTES_MAX {
+        return ValueExcerpt::Large(data.len());
+    }
+
+    // Mask the whole value before cutting it, or a secret could lose the context that identifies it.
+    let secrets = secrets_in(tree, path, data, names);
+    let lines: Vec<String> = match text_lines(data, secrets) {
+        Some(lines) => lines.into_iter().map(|(_, line)| line).collect(),
+        None => property_lines(data, secrets)
+            .into_iter()
+            .map(|(_, line)| line)
+            .collect(),
+    };
+    let truncated = |line: &String| match line.char_indices().nth(EXCERPT_WIDTH_MAX) {
+        Some((end, _)) => format!("{}...", &line[..end]),
+        None => line.clone(),
+    };
+    ValueExcerpt::Lines(
+        lines.iter().take(EXCERPT_LINES_MAX).map(truncated).collect(),
+        lines.len().saturating_sub(EXCERPT_LINES_MAX),
+    )
 }
 
 /// Reads the cluster's own znodes, leaving out those that may not be read: the tree is shown without them.

@@ -5,12 +5,14 @@ pub(super) mod mirror_place;
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::utc;
 use treekeeper_core::model::{Layers, Revision, history};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
+use treekeeper_core::report::subjects::Subjects;
 
 use self::memory::GenerationRecord;
 use crate::engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};
@@ -162,6 +164,23 @@ impl Repository {
         RepositorySource::new(options, revision, self.limits.clone())
             .with_cache(self.known.clone())
             .decrypting(self.decrypters.clone())
+    }
+
+    /// Returns the subjects of those commits that the mirror has, or none if it is busy.
+    pub async fn subjects(&self, ids: Vec<String>) -> Subjects {
+        const WAIT_MAX: Duration = Duration::from_secs(2);
+
+        let repository = self.clone();
+        let read = tokio::task::spawn_blocking(move || repository.commits(ids.iter().map(String::as_str)));
+        match tokio::time::timeout(WAIT_MAX, read).await {
+            Ok(Ok(commits)) => Subjects(
+                commits
+                    .into_iter()
+                    .map(|(id, commit)| (id, commit.subject))
+                    .collect(),
+            ),
+            _ => Subjects::default(),
+        }
     }
 
     /// Returns the metadata of these commits, skipping commits that the mirror lacks.

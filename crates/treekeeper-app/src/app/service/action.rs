@@ -22,9 +22,11 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::interventions;
 use treekeeper_core::report::recovery::HoldReport;
+use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::{Command, Line, summary};
 
 use super::own_znodes::write;
+use super::performed::Audit;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
 use crate::app::deploy::restore;
 use crate::app::operate::lock::CandidateName;
@@ -92,23 +94,23 @@ impl ClusterService {
         (updates, cancel): (&Updates, &CancellationToken),
     ) -> Result<ActionResult, Problem> {
         check_action(&request.action)?;
-        let (command, is_routine) = match &request.action {
-            Action::Sync(sync) => (
-                Some(Command::Sync),
-                !sync.overrides.lifts_a_check() && sync.revision.is_none(),
-            ),
-            Action::Rollback(_) => (Some(Command::Rollback), false),
-            _ => (None, false),
+        let command = match &request.action {
+            Action::Sync(_) => Some(Command::Sync),
+            Action::Rollback(_) => Some(Command::Rollback),
+            _ => None,
         };
         if command.is_some() {
             self.repository().and(self.syncer()).and(self.health())?;
         }
-        // Syncs from cron would push everything else out of the audit log.
-        let entry = Some(entry).filter(|_| !is_routine || request.reason.is_some());
-        let keeps_idle = command != Some(Command::Sync) || request.action.overrides().drop_reload;
+        let audit = match &request.action {
+            Action::Sync(sync) if sync.overrides.drop_reload => Audit::Always,
+            Action::Sync(sync) if sync.revision.is_some() => Audit::UnlessIdle,
+            Action::Sync(sync) => Audit::of_sync(&sync.overrides, request.reason.as_deref()),
+            _ => Audit::Always,
+        };
         let service = self.fetching(matches!(&request.action, Action::Sync(sync) if sync.revision.is_none()));
         let perform = async |run: &mut Run<'_>| Box::pin(service.perform(request, None, run)).await;
-        self.recording((entry, keeps_idle), command, (updates, cancel), perform)
+        self.recording(entry, audit, command, (updates, cancel), perform)
             .await
     }
 
@@ -127,13 +129,29 @@ impl ClusterService {
         let request = sync_request(Intent::Deploy, None, overrides)?;
         let described = ("apply", &format!("apply of a saved plan{overrides}")[..]);
         let entry = AuditEntry::new(&audit::new_id(), Timestamp::now(), &self.actor, described, reason);
-        let entry = Some(entry).filter(|_| overrides.lifts_a_check() || reason.is_some());
         let apply = async |run: &mut Run<'_>| {
             let apply = async |run: &mut Run<'_>| Box::pin(self.apply_saved(&saved, request, run)).await;
-            Ok(self.of_receipt(self.adopting(overrides, run, apply).await?, Command::Apply))
+            let mut receipt = self.adopting(overrides, run, apply).await?;
+            self.complete(
+                &mut receipt,
+                SyncCommand {
+                    command: Command::Apply,
+                    revision: Some(saved.revision.to_string()),
+                    overrides: overrides.clone(),
+                },
+                run,
+            )
+            .await;
+            Ok(self.of_receipt(receipt, Command::Apply))
         };
-        self.recording((entry, false), Some(Command::Apply), (updates, cancel), apply)
-            .await
+        self.recording(
+            entry,
+            Audit::of_sync(overrides, reason),
+            Some(Command::Apply),
+            (updates, cancel),
+            apply,
+        )
+        .await
     }
 
     /// Runs an action on a borrowed session. A daemon passes the `id` under which it records the action.
@@ -211,11 +229,11 @@ impl ClusterService {
         }
     }
 
-    /// Runs `work` on a new session, and concludes `entry` with its result. Unless `keeps_idle`, an operation that neither
-    /// reached a gate nor wrote anything has overridden nothing, and is not recorded.
+    /// Runs `work` on a new session, and concludes `entry` with its result.
     async fn recording(
         &self,
-        (entry, keeps_idle): (Option<AuditEntry>, bool),
+        entry: AuditEntry,
+        audit: Audit,
         command: Option<Command>,
         (updates, cancel): (&Updates, &CancellationToken),
         work: impl AsyncFnOnce(&mut Run<'_>) -> Result<ActionResult, Problem>,
@@ -235,13 +253,14 @@ impl ClusterService {
         })
         .await;
         let conclusion = match &done {
-            Ok(performed) => (keeps_idle || !performed.is_idle()).then(|| self.to_record(performed)),
-            Err(problem) => (problem.kind != Kind::Usage).then(|| problem.into()),
+            Ok(performed) => audit.covers(performed).then(|| self.to_record(performed)),
+            Err(problem) => (problem.kind != Kind::Usage
+                && matches!(audit, Audit::Always | Audit::UnlessIdle))
+            .then(|| problem.into()),
         };
         // Record the action even after a signal, because it may already have written something.
-        if let Some((entry, ended)) = entry
-            .zip(conclusion)
-            .filter(|(_, it)| !it.lines.iter().any(is_without_session))
+        if let Some(ended) = conclusion
+            && !ended.lines.iter().any(is_without_session)
             && let Err(problem) = self
                 .record(Some(&link), &entry.concluded(&ended, Timestamp::now()))
                 .await
@@ -309,7 +328,18 @@ impl ClusterService {
             dropped = Some(Line::Text(drop_owed(run.link.session()).await?));
         }
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
-        let receipt = self.adopting(overrides, run, sync).await?;
+        let mut receipt = self.adopting(overrides, run, sync).await?;
+        self.complete(
+            &mut receipt,
+            SyncCommand {
+                command: Command::Sync,
+                revision: revision.clone(),
+                overrides: overrides.clone(),
+            },
+            run,
+        )
+        .await;
+
         let is_unpruned =
             overrides.prune_roots && !overrides.repair && matches!(receipt.outcome, Outcome::InSync);
         let hint = "this commit is already deployed, so nothing was pruned: add `--repair`";
@@ -323,8 +353,26 @@ impl ClusterService {
     }
 
     async fn roll_back(&self, body: &RollbackBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
-        let receipt = rollback::run(self, body, &self.operator, run).await?;
+        let mut receipt = rollback::run(self, body, &self.operator, run).await?;
+        self.complete(
+            &mut receipt,
+            SyncCommand {
+                command: Command::Rollback,
+                revision: Some(body.target.clone()),
+                overrides: body.overrides(),
+            },
+            run,
+        )
+        .await;
         Ok(self.of_receipt(receipt, Command::Rollback))
+    }
+
+    /// Adds the details to a receipt that only an operator's messages need.
+    async fn complete(&self, receipt: &mut Receipt, asked: SyncCommand, run: &mut Run<'_>) {
+        if matches!(receipt.outcome, Outcome::Applied) {
+            self.add_subject(receipt).await;
+        }
+        self.prepare_hints(receipt, asked, run).await;
     }
 
     async fn restore(

@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_core::model::printable_json;
+use treekeeper_core::model::{ZnodePath, printable_json};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::plan::Style;
 use treekeeper_core::report::Line;
@@ -18,9 +18,11 @@ use treekeeper_core::report::lock::LockReport;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::{ClusterStatus, MonitorReport, Observations};
+use treekeeper_core::report::subjects::Subjects;
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
+use treekeeper_core::solr::SolrCloud;
 
-use crate::app::inspect::browse::ZnodeDetails;
+use crate::app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use crate::app::inspect::places::SourceLines;
 use crate::app::problem::Problem;
 
@@ -40,6 +42,8 @@ pub enum Answer {
     Audit(AuditReport),
     Action(Box<AuditEntry>),
     Search(SearchReport),
+    Values(Vec<ValueExcerpt>),
+    Collections(Vec<(ZnodePath, SolrCloud)>),
 }
 
 /// A status, and how it was observed.
@@ -48,6 +52,7 @@ pub struct StatusAnswer {
     pub status: Box<ClusterStatus>,
     /// Whether the JSON uses the daemon's format.
     pub is_published: bool,
+    pub subjects: Subjects,
     pub warnings: Vec<String>,
     /// Why a command could not read the cluster.
     pub problem: Option<Problem>,
@@ -127,6 +132,7 @@ impl StatusAnswer {
         StatusAnswer {
             status: Box::new(status),
             is_published: false,
+            subjects: Subjects::default(),
             warnings: Vec::new(),
             problem: None,
         }
@@ -159,12 +165,14 @@ impl Answer {
                 writeln!(out, "{}", report.title())?;
                 return plan.write_text(out, style, view.full);
             }
-            (Answer::Status(it), _) if it.problem.is_none() => it.status.text(it.is_published, now),
+            (Answer::Status(it), _) if it.problem.is_none() => {
+                it.status.text(it.is_published, &it.subjects, now)
+            }
             (Answer::Monitor(it), Format::Nagios) => it.status.finding(now).to_nagios() + "\n",
             (Answer::Monitor(it), _) => it.status.finding(now).text + "\n",
             (Answer::Hosts(report), _) => report.text(now),
             (Answer::Lock(report), _) => report.text(now),
-            (Answer::History(report, _), _) => report.text().unwrap_or_default(),
+            (Answer::History(report, commits), _) => report.text(commits).unwrap_or_default(),
             (Answer::Blame(report), _) => report.text(),
             (Answer::Audit(log), _) => log.entries.iter().map(AuditEntry::text).collect(),
             (Answer::Action(entry), _) => entry.details(),
@@ -215,7 +223,7 @@ impl Answer {
                 };
             }
             Answer::Monitor(it) => output.exit = Exit::of_level(it.status.finding(Timestamp::now()).level),
-            Answer::History(report, _) if is_text && report.text().is_none() => {
+            Answer::History(report, _) if is_text && report.deployments.is_empty() => {
                 output.messages = empty("No deployments recorded yet.");
             }
             Answer::Audit(log) => {
@@ -271,6 +279,7 @@ impl Answer {
             Answer::Audit(report) => json(&Reply::ok(report))?,
             Answer::Action(entry) => json(&Reply::ok(entry.report()))?,
             Answer::Search(report) => json(&Reply::ok(report))?,
+            Answer::Values(_) | Answer::Collections(_) => unreachable!("the API cannot ask for these"),
         };
         out.write_str(&printable_json(&text))
     }

@@ -231,11 +231,13 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
         .collect()
         .await;
     let failures = branches.values().filter_map(|branch| branch.as_ref().err());
+    let report = FleetReport::of(&facts, &statuses, Timestamp::now());
     Ok(FleetReport {
+        subjects: repositories[0].subjects(report.commits()).await,
         problems: failures
             .map(|failure| format!("git fetch failed: {}", failure.message))
             .collect(),
-        ..FleetReport::of(&facts, &statuses, Timestamp::now())
+        ..report
     })
 }
 

@@ -9,6 +9,7 @@ pub mod check;
 mod controlled;
 mod deploy;
 pub mod fleet;
+mod hints;
 mod observe;
 mod offline;
 mod own_znodes;

@@ -67,10 +67,23 @@ impl ClusterService {
         let ahead = self.ahead(&reading, fetch, &limited).await;
         known.cluster = Some((reading.with_ahead(ahead.clone()), at));
         self.plan_newest_commit(ahead, &mut known, &mut limited).await;
+        known.rollback_blockers = self
+            .rollback_blockers(&known, &mut limited)
+            .await
+            .unwrap_or_default();
         timer.abort();
+
+        let status = ClusterStatus::of(&known);
+        // The fleet, which passes the tip, looks up the subjects once for all clusters.
+        let commits = if self.newest.is_none() {
+            status.commits()
+        } else {
+            Vec::new()
+        };
         Ok(StatusAnswer {
             warnings,
-            ..StatusAnswer::local(ClusterStatus::of(&known))
+            subjects: self.subjects(commits).await,
+            ..StatusAnswer::local(status)
         })
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::model::Intent;
+use treekeeper_core::model::{Intent, Revision};
 use treekeeper_core::operation::{Event, Mode, Timestamp};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
@@ -42,11 +42,16 @@ impl ClusterService {
             mode: Mode::Plan,
             ..sync_request(Intent::Deploy, preview.revision.clone(), &preview.overrides)?
         };
-        let receipt = run_against(
+        let mut receipt = run_against(
             sync::plan_against(&syncer, &repository, snapshot, &request),
             snapshot,
             print_event,
         );
+        let commits = repository.commits(receipt.revision.as_ref().map(Revision::as_str));
+        receipt.subject = commits.into_values().next().map(|commit| commit.subject);
+        receipt.requested.revision.clone_from(&preview.revision);
+        receipt.requested.overrides = preview.overrides.clone();
+
         let mut plan = MaskedPlan::new(receipt, PlanKind::Pending, random_key());
         plan.against = Some(SnapshotReport::of(snapshot, Timestamp::now()));
         Ok(Answer::Plan(plan, SourceLines::new()))

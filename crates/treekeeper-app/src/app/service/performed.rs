@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde_json::Value;
+use treekeeper_core::action::Overrides;
 use treekeeper_core::operation::{Outcome, Receipt};
 use treekeeper_core::report::Command;
 use treekeeper_core::report::conclusion::Conclusion;
@@ -41,7 +42,7 @@ impl ActionResult {
         }
     }
 
-    pub(super) fn is_idle(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.receipt().is_some_and(|receipt| {
             receipt.transactions == 0
                 && matches!(
@@ -49,5 +50,39 @@ impl ActionResult {
                     Outcome::InSync | Outcome::Invalid(_) | Outcome::Failed(_)
                 )
         })
+    }
+}
+
+/// When a command is recorded in the audit log. Routine syncs from cron would push everything else out of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Audit {
+    Always,
+    /// An operation that neither reached a gate nor wrote anything has overridden nothing.
+    UnlessIdle,
+    /// An option for drift may have overridden a conflict.
+    IfZnodesChanged,
+    Never,
+}
+
+impl Audit {
+    pub(super) fn of_sync(overrides: &Overrides, reason: Option<&str>) -> Audit {
+        if overrides.lifts_a_check() || reason.is_some() {
+            Audit::UnlessIdle
+        } else if overrides.overrides_anything() {
+            Audit::IfZnodesChanged
+        } else {
+            Audit::Never
+        }
+    }
+
+    pub(super) fn covers(self, result: &ActionResult) -> bool {
+        match self {
+            Audit::Always => true,
+            Audit::UnlessIdle => !result.is_idle(),
+            Audit::IfZnodesChanged => result.receipt().is_some_and(|receipt| {
+                receipt.transactions > 0 && receipt.plan.as_ref().is_some_and(|plan| !plan.is_empty())
+            }),
+            Audit::Never => false,
+        }
     }
 }

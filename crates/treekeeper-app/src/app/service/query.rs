@@ -13,6 +13,8 @@ use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::Command;
 use treekeeper_core::report::history::{Commits, Deployment};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
+use treekeeper_core::report::remedies::SyncCommand;
+use treekeeper_core::report::subjects::Subjects;
 
 use super::answer::{Answer, StatusAnswer};
 use super::{ClusterService, Run, blocking};
@@ -65,6 +67,12 @@ pub enum Query {
     Action(String),
     /// The managed znodes that contain this text.
     Search(String),
+    /// The abbreviated values of these znodes; only for the dashboard.
+    #[serde(skip)]
+    Values(Vec<ZnodePath>),
+    /// Solr's collections; only for the dashboard.
+    #[serde(skip)]
+    Collections,
 }
 
 /// An action that is only planned.
@@ -259,18 +267,10 @@ impl ClusterService {
             let (repository, rules) = (self.repository()?.clone(), self.syncer()?.policy.rules.clone());
             (found, receipt) = blocking(move || Ok((places(&receipt, &repository, &rules), receipt))).await?;
         }
-        let commit = receipt.revision.clone();
-        let mut plan = masked(receipt, kind);
-        if kind == PlanKind::Run(Command::Rollback)
-            && let Some(commit) = commit
-        {
-            plan.subject = self
-                .commits(vec![commit.to_string()])
-                .await
-                .into_values()
-                .next()
-                .map(|commit| commit.subject);
+        if kind != PlanKind::Drift {
+            self.add_subject(&mut receipt).await;
         }
+        let mut plan = masked(receipt, kind);
         plan.is_checked = query.checks_on_server();
         Ok(Answer::Plan(plan, found))
     }
@@ -309,6 +309,10 @@ impl ClusterService {
             Query::Deployment(number) => self.deployment(*number, session).await?,
             Query::Change(before, commit) => self.change((before.clone(), commit.clone()), session).await?,
             Query::Level(path, after) => Answer::Level(browse::level(session, path, after).await?),
+            Query::Values(paths) => {
+                Answer::Values(browse::values(session, paths, &self.syncer()?.policy.secret_names).await?)
+            }
+            Query::Collections => Answer::Collections(browse::collections(session).await?),
             Query::Znode(path) => {
                 let (policy, repository) = (&self.syncer()?.policy, self.repository()?);
                 let ownership = |commit: &_| repository.source(None).cached_ownership(commit, &policy.rules);
@@ -353,6 +357,25 @@ impl ClusterService {
         let repository = self.repository.clone();
         let described = blocking(move || Ok(repository?.commits(ids.iter().map(String::as_str))));
         described.await.unwrap_or_default()
+    }
+
+    /// Returns the subjects of those commits that the mirror has.
+    pub async fn subjects(&self, ids: Vec<String>) -> Subjects {
+        match &self.repository {
+            Ok(repository) => repository.subjects(ids).await,
+            Err(_) => Subjects::default(),
+        }
+    }
+
+    pub(super) async fn add_subject(&self, receipt: &mut Receipt) {
+        if let Some(commit) = &receipt.revision {
+            receipt.subject = self
+                .subjects(vec![commit.to_string()])
+                .await
+                .0
+                .into_values()
+                .next();
+        }
     }
 
     async fn preview(&self, preview: &Preview, run: &mut Run<'_>) -> Result<(Receipt, PlanKind), Problem> {
@@ -408,6 +431,21 @@ impl ClusterService {
         let plan = async |run: &mut Run<'_>| Box::pin(deploy::sync(self, &request, &trigger, run)).await;
         let mut receipt = self.adopting(overrides, run, plan).await?;
         receipt.warnings.splice(..0, warnings);
+
+        let (command, revision) = match preview {
+            Preview::Rollback { target, .. } => (Command::Rollback, Some(target.clone())),
+            _ => (Command::Sync, request.revision.clone()),
+        };
+        self.prepare_hints(
+            &mut receipt,
+            SyncCommand {
+                command,
+                revision,
+                overrides: overrides.clone(),
+            },
+            run,
+        )
+        .await;
         Ok((receipt, kind))
     }
 
@@ -415,7 +453,8 @@ impl ClusterService {
         let deployed = unless(run.cancel, status::deployed(run.link.session())).await?;
         let (syncer, within) = (self.syncer()?, within.filter(|path| !path.is_root()));
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
-        let receipt = self.operate(job, run).await;
+        let mut receipt = self.operate(job, run).await;
+        receipt.later_blockers = self.repair_blockers(&receipt, within, run).await;
         let is_unmanaged = receipt
             .plan
             .as_ref()

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::action::{Action, ActionRequest};
 use crate::admission::{SyncRequest, Trigger};
 use crate::controller::admit::admit;
 use crate::controller::connection::{ClusterClient, Connection};
@@ -203,8 +204,14 @@ impl<S: Service> Watch<'_, S> {
             let why = no_rollback
                 .map(|why| format!("; it was not rolled back: {why}"))
                 .unwrap_or_default();
+            let request = ActionRequest {
+                action: Action::Stop,
+                by: "the health check".to_owned(),
+                reason: None,
+            };
             let ending = self
                 .service
+                .acting(&request, None)
                 .intervene(
                     link,
                     intervention::Command::Stop {

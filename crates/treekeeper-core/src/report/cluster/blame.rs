@@ -257,7 +257,8 @@ impl UndefinedZnode {
             ),
             UndefinedWord::Reserved => "it is reserved for treekeeper, hosts or locks".to_owned(),
             UndefinedWord::Orphan => {
-                "an earlier commit defined it: `treekeeper sync --repair --prune-roots` deletes it".to_owned()
+                "an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it"
+                    .to_owned()
             }
             UndefinedWord::Extra => {
                 "it was created outside git: `treekeeper plan` shows whether the next sync \
@@ -312,10 +313,8 @@ impl DefinedReport {
             // A difference from a commit that is not deployed is not drift.
             LiveWord::NotCompared => "live    encrypted, not compared\n",
             LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    differs\n",
-            LiveWord::Differs => {
-                "live    differs: `treekeeper plan` shows how, `treekeeper sync --repair` repairs it\n"
-            }
-            LiveWord::Missing => "live    missing: `treekeeper sync --repair` repairs it\n",
+            LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift, and how to repair it\n",
+            LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair it\n",
         });
         for property in &self.properties {
             out.push_str(&format!("  {}  ({})\n", property.text, property.place.reported()));

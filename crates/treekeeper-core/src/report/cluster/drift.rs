@@ -10,6 +10,7 @@ use crate::model::cluster::{ClusterReading, Meaning};
 use crate::operation::{Outcome, Receipt};
 use crate::plan::Counts;
 use crate::report::and_acls;
+use crate::report::remedies::SyncCommand;
 
 /// The measured drift of the live tree from the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
@@ -114,9 +115,9 @@ impl Drift {
         }
     }
 
-    /// Describes the drift and the command that repairs it. `revision` is the deployed commit if a sync would choose
-    /// another.
-    pub(crate) fn reported(&self, revision: Option<&Revision>, is_repair_refused: bool) -> String {
+    /// Describes the drift and the command that repairs it. `repairable` is the deployed commit, unless the
+    /// cluster's state would refuse its repair.
+    pub(crate) fn reported(&self, repairable: Option<&Revision>) -> String {
         let repair = match self {
             Drift::Known(_) if !self.is_found() => return "none".to_owned(),
             Drift::Unknown(_) => String::new(),
@@ -124,14 +125,14 @@ impl Drift {
             Drift::Known(counts) if counts.create + counts.set + counts.delete == 0 => {
                 "; `treekeeper diff` shows the ACLs".to_owned()
             }
-            Drift::Known(_) if is_repair_refused => "; `treekeeper diff` shows it".to_owned(),
-            Drift::Known(_) => {
-                let revision = revision.map(|commit| format!(" --revision {commit:.12}"));
-                format!(
-                    "; `treekeeper sync --repair{}` repairs it",
-                    revision.unwrap_or_default()
-                )
-            }
+            Drift::Known(counts) => match repairable {
+                // Deletions have gates of their own, which `diff` checks.
+                Some(deployed) if counts.delete == 0 => format!(
+                    "; `treekeeper diff` shows it, and `{}` reverts it",
+                    SyncCommand::repair(deployed)
+                ),
+                _ => "; `treekeeper diff` shows it".to_owned(),
+            },
         };
         self.counted() + &repair
     }

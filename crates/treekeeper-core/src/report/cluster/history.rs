@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::model::follow_up::FailureLog;
 use crate::model::history::{Entry, HistoryRecord, Kind};
 use crate::model::{listed, printable};
+use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted};
 
 /// The deployments in the history.
@@ -153,12 +154,16 @@ impl HistoryReport {
     }
 
     /// Returns the report as text for people; `None` without deployments.
-    pub fn text(&self) -> Option<String> {
-        (!self.deployments.is_empty()).then(|| self.table())
+    pub fn text(&self, commits: &Commits) -> Option<String> {
+        (!self.deployments.is_empty()).then(|| self.table(commits))
     }
 
-    fn table(&self) -> String {
-        let rows: Vec<[String; 7]> = self.deployments.iter().filter_map(Deployment::cells).collect();
+    fn table(&self, commits: &Commits) -> String {
+        let rows: Vec<[String; 7]> = self
+            .deployments
+            .iter()
+            .filter_map(|deployment| deployment.cells(commits))
+            .collect();
         let width = |column: usize| {
             let cells = rows.iter().map(|row| row[column].chars().count());
             cells.chain([HEAD[column].len()]).max().unwrap_or(0)
@@ -330,7 +335,7 @@ impl Deployment {
         }
     }
 
-    fn cells(&self) -> Option<[String; 7]> {
+    fn cells(&self, commits: &Commits) -> Option<[String; 7]> {
         let Deployment::Known(known) = self else {
             return None;
         };
@@ -338,6 +343,9 @@ impl Deployment {
             0 => String::new(),
             saved => format!(", {saved} saved"),
         };
+        let subject = commits
+            .get(&known.commit)
+            .map(|commit| quoted_subject(&commit.subject));
         let plain = |text: &str| printable(text).into_owned();
         Some([
             known.number.to_string(),
@@ -352,7 +360,7 @@ impl Deployment {
                 and_acls(known.acls)
             ),
             took(known.duration_ms),
-            plain(&known.by),
+            format!("{}  {}", plain(&known.by), subject.unwrap_or_default()),
         ])
     }
 }
@@ -427,11 +435,11 @@ mod tests {
             entry: Err("its schema is 9, but this release reads 1".to_owned()),
         };
         let report = HistoryReport::of(&[strange], None);
-        insta::assert_snapshot!(report.text().unwrap(), @"
+        insta::assert_snapshot!(report.text(&Commits::new()).unwrap(), @"
         no  commit  when  kind  changes  took  by
         (number 7 cannot be read: its schema is 9, but this release reads 1)
         ");
         insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
-        assert_eq!(HistoryReport::of(&[], None).text(), None);
+        assert_eq!(HistoryReport::of(&[], None).text(&Commits::new()), None);
     }
 }

@@ -16,6 +16,7 @@ use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skip
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
 use super::recovery::{FailedDeployReport, HoldReport};
+use crate::gate::Blocker;
 use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
 use crate::model::lock_queue::Queue;
@@ -23,6 +24,8 @@ use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, RecordFault, Zxid, printable};
 use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
+use crate::report::remedies::Command;
+use crate::report::subjects::Subjects;
 
 /// The most rows for hosts, and for denied znodes.
 const ROWS_MAX: usize = 10;
@@ -157,8 +160,9 @@ impl ReadingReport {
             .filter(|fault| fault.is_denied());
         let denied = cluster.denied.iter().chain(denied.map(RecordFault::path));
 
+        let failed = failed_deploy(&observation, None);
         ReadingReport {
-            status: sentence(cluster),
+            status: sentence(cluster, failed.as_ref()),
             commit: cluster.deployed().map(|commit| commit.to_string()),
             version: version.as_ref().ok().map(ToString::to_string),
             stopped: version == Ok(ClusterVersion::Stop),
@@ -172,7 +176,7 @@ impl ReadingReport {
             pauses,
             verdict: shown_verdict(&observation),
             after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref()),
-            failed_deploy: failed_deploy(&observation, None),
+            failed_deploy: failed,
             state: cluster.state.state().cloned(),
             orphans: cluster
                 .state
@@ -275,7 +279,13 @@ impl ReadingReport {
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`.
-    pub(crate) fn rows(&self, branch: Option<String>, pauses: &[Pause], now: Timestamp) -> Vec<String> {
+    pub(crate) fn rows(
+        &self,
+        branch: Option<String>,
+        pauses: &[Pause],
+        subjects: &Subjects,
+        now: Timestamp,
+    ) -> Vec<String> {
         let (cluster, mut lines) = (&self.observation.cluster, Vec::new());
         lines.extend(
             self.after_sync
@@ -285,10 +295,10 @@ impl ReadingReport {
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
         {
-            lines.push(format!("version   {version}"));
+            lines.push(format!("version   {}", version.in_words()));
         }
         if let Some(state) = cluster.state.state() {
-            lines.extend(state_lines(cluster, state));
+            lines.extend(state_lines(cluster, state, subjects));
         }
         if cluster.is_state_gone {
             lines.push("state     /treekeeper/state is missing; the next sync recreates it".to_owned());
@@ -301,18 +311,14 @@ impl ReadingReport {
             );
         }
         if cluster.deployed().is_some() {
-            // Without the commit, a repair would also deploy whatever has been pushed since the last fetch.
-            let revision = cluster.current();
-            lines.push(format!(
-                "drift     {}",
-                self.drift.reported(
-                    revision.as_ref(),
-                    self.stopped
-                        || self
-                            .ledger()
-                            .is_some_and(|ledger| ledger.why_unrepairable().is_some())
-                )
-            ));
+            let is_refused = self.stopped
+                || self.files.is_some()
+                || self.holder.is_some()
+                || self
+                    .ledger()
+                    .is_some_and(|ledger| ledger.why_unrepairable().is_some());
+            let repairable = if is_refused { None } else { cluster.current() };
+            lines.push(format!("drift     {}", self.drift.reported(repairable.as_ref())));
         }
         lines.extend(branch);
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
@@ -393,7 +399,17 @@ fn failed_deploy(observation: &ClusterObservation, newest: Option<&str>) -> Opti
         }
         None => return None,
     };
-    Some(FailedDeployReport::of(&failed, newest).with_denials(cluster))
+    let mut report = FailedDeployReport::of(&failed, newest).with_denials(cluster);
+    if let Some(pin) = cluster.pin() {
+        report.respect_blockers(Command::Sync, &[Blocker::Pinned { pin: pin.clone() }]);
+    }
+    if observation
+        .known_verdicts()
+        .is_some_and(|ledger| ledger.stage.is_some())
+    {
+        report.await_fix();
+    }
+    Some(report)
 }
 
 fn plain(text: &str) -> String {
@@ -401,13 +417,17 @@ fn plain(text: &str) -> String {
 }
 
 /// Returns the lines about the state.
-fn state_lines(cluster: &ClusterReading, state: &ClusterState) -> Vec<String> {
+fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjects) -> Vec<String> {
     let mut lines = Vec::new();
     let is_clean = state.phase == Phase::Clean;
     if let Some(commit) = &state.commit {
         // While batches are being applied, the state records who began them.
         let whose = is_clean.then(|| format!(" by {} at {}", plain(&state.by), plain(&state.at)));
-        lines.push(format!("deployed  {commit:.12}{}", whose.unwrap_or_default()));
+        lines.push(format!(
+            "deployed  {}{}",
+            subjects.name(commit.as_str()),
+            whose.unwrap_or_default()
+        ));
     }
     let named = cluster.version().ok().and_then(|version| version.revision());
     let is_held = matches!(

@@ -3,11 +3,14 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::code::Code;
+use crate::gate::Blocker;
 use crate::model::cluster::{ClusterReading, FailedDeploy};
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, Revision, listed, printable, shell_word, short_version};
 use crate::promotion::Wait;
+use crate::report::remedies::{Command, SyncCommand};
 
 /// The most hosts that a sentence names.
 const NAMED_MAX: usize = 5;
@@ -26,7 +29,7 @@ pub struct FailedDeployReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NextStep {
-    /// `sync`, `rollback`, `approve` or `wait`.
+    /// `sync`, `rollback`, `approve`, `wait` or `plan`.
     pub action: String,
     /// The commit that the command deploys, if known.
     pub commit: Option<String>,
@@ -58,7 +61,7 @@ impl FailedDeployReport {
                 Some(newer) => format!("deploy the newer commit {}", short_version(newer)),
                 None => "push a fix and deploy it".to_owned(),
             },
-            command: "treekeeper sync --force".to_owned(),
+            command: SyncCommand::forced(Command::Sync, None).to_string(),
         };
         let target = failed.last_good.as_ref().map(|commit| format!("{commit:.12}"));
         let rollback = NextStep {
@@ -68,12 +71,15 @@ impl FailedDeployReport {
                 "roll back to {}",
                 target.as_deref().unwrap_or("the previous deployment")
             ),
-            command: format!("treekeeper rollback {} --force", target.as_deref().unwrap_or("1")),
+            command: SyncCommand::forced(Command::Rollback, target.or(Some("1".to_owned()))).to_string(),
         };
         FailedDeployReport {
             commit: failed.commit.to_string(),
             hosts: failed.hosts.clone(),
-            next_steps: if newer.is_some() {
+            next_steps: if failed.hosts.is_empty() && failed.last_good.is_none() {
+                // No commit has ever passed here.
+                vec![sync]
+            } else if newer.is_some() {
                 vec![sync, rollback]
             } else {
                 vec![rollback, sync]
@@ -121,6 +127,56 @@ impl FailedDeployReport {
             .iter()
             .map(|step| format!("next      {}", step.sentence()));
         [failed].into_iter().chain(steps).collect()
+    }
+
+    /// Replaces the sync of a fix that has not been pushed, because its gates are not known yet.
+    pub(crate) fn await_fix(&mut self) {
+        for step in &mut self.next_steps {
+            if step.action == "sync" && step.commit.is_none() {
+                step.text = "push a fix, and see how to deploy it".to_owned();
+                step.command = "treekeeper status --fetch".to_owned();
+            }
+        }
+    }
+
+    /// Replaces the sync or the rollback by a step that comes first, unless `--force` overrides all of its blockers.
+    pub(crate) fn respect_blockers(&mut self, command: Command, blockers: &[Blocker]) {
+        let forced = SyncCommand::forced(command, None);
+        let needs_more = |blocker: &&Blocker| {
+            let overriding = forced.overriding(std::slice::from_ref(blocker));
+            // `respect` handles the waits of a stage.
+            blocker.code() != Code::PROMOTION && overriding.is_none_or(|needed| needed.command != forced)
+        };
+        let remaining: Vec<Blocker> = blockers.iter().filter(needs_more).cloned().collect();
+        let action = if command == Command::Rollback {
+            "rollback"
+        } else {
+            "sync"
+        };
+        let (Some(first), Some(index)) = (
+            remaining.first(),
+            self.next_steps.iter().position(|step| step.action == action),
+        ) else {
+            return;
+        };
+
+        let step = &mut self.next_steps[index];
+        if command != Command::Rollback {
+            step.action = "plan".to_owned();
+            step.text = format!("see how to deploy a fix, since {first}");
+            step.command = "treekeeper plan".to_owned();
+            return;
+        }
+        let rollback = SyncCommand::forced(command, step.commit.as_deref().map(short_version));
+        match rollback.overriding(&remaining) {
+            Some(needed) => {
+                step.text = format!("{} and {}", step.text, needed.consequences());
+                step.command = needed.command.to_string();
+            }
+            None => {
+                self.next_steps.remove(index);
+            }
+        }
     }
 
     /// Replaces the sync of a newer commit, if its stage would refuse it, by the step that comes first.

@@ -4,7 +4,8 @@ use crate::code::Code;
 use crate::gate::{Absence, Blocker, MissingHost};
 use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use crate::model::{ZnodePath, printable};
-use crate::report::remedies::{Command, sentence};
+use crate::operation::Receipt;
+use crate::report::remedies::{Command, SyncCommand, sentence};
 
 /// The message about one blocker; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,16 +44,33 @@ pub fn reasons_with_hosts_counted(blockers: &[Blocker]) -> Vec<Reason> {
     hosts.into_iter().chain(reasons(&others)).collect()
 }
 
-/// Returns the hints on how to resolve the blockers, without duplicates.
-pub fn remedies(blockers: &[Blocker], command: Command) -> Vec<String> {
-    let mut said: Vec<String> = Vec::new();
+/// Returns the hints for a receipt's blockers: the safe step for each, and then one command that overrides them all.
+pub fn remedies(receipt: &Receipt, command: Command) -> Vec<String> {
+    let found = receipt.found_blockers();
+    let all = receipt.all_blockers();
+    let blockers = all.as_deref().unwrap_or(found);
+
+    let mut hints = Vec::new();
     for blocker in blockers {
-        let text = sentence(&blocker.remedy(), command);
-        if !said.contains(&text) {
-            said.push(text);
+        let hint = sentence(&blocker.remedy(), command);
+        if !hints.contains(&hint) {
+            hints.push(hint);
         }
     }
-    said
+
+    let asked = SyncCommand::of(receipt, command);
+    match asked.overriding(blockers) {
+        Some(forced) if forced.command == asked => {}
+        Some(forced) if all.is_some() => {
+            hints.push(format!("to {}, run `{}`", forced.consequences(), forced.command))
+        }
+        Some(_) if command == Command::Rollback => {
+            hints.push("`--dry-run` shows every blocker, and how to override them".to_owned())
+        }
+        Some(_) => hints.push("`treekeeper plan` shows every blocker, and how to override them".to_owned()),
+        None => {}
+    }
+    hints
 }
 
 /// Returns a line for each znode with drift, up to a bound.

@@ -39,6 +39,12 @@ pub struct Ending {
     /// The conflicts among the reasons.
     #[serde(skip)]
     pub conflicts: Option<Conflicts>,
+    /// Every blocker of a sync, if all are known.
+    #[serde(skip)]
+    pub blockers: Option<Vec<Blocker>>,
+    /// The hints for the blockers.
+    #[serde(skip)]
+    pub hints: Vec<String>,
     /// Whether unconverged hosts are the only reason.
     #[serde(skip)]
     pub waits_for_hosts: bool,
@@ -119,6 +125,8 @@ impl Ending {
             reasons: sentences(receipt),
             codes: codes(receipt),
             conflicts: conflicts(receipt),
+            blockers: receipt.all_blockers(),
+            hints: remedies(receipt, Command::Serve),
             waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
             needs_another_commit: needs_another_commit(&receipt.outcome),
             warnings: [&receipt.warnings, &receipt.notes]
@@ -280,7 +288,7 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     lines.extend(backup(receipt));
     lines.extend(match &receipt.outcome {
         Outcome::InSync | Outcome::Planned | Outcome::Applied => Vec::new(),
-        Outcome::Refused(found) => refused(found, command),
+        Outcome::Refused(_) => refused(receipt, command),
         Outcome::Stale(found) => stale(found, command),
         Outcome::LockHeld(held) => vec![
             Line::refused(LockHeld::CODE, held.to_string()),
@@ -295,13 +303,16 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
 }
 
 /// Returns the messages about the blockers of a sync, with hints to resolve them.
-fn refused(found: &[Blocker], command: Command) -> Vec<Line> {
+fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
     let mut lines = Vec::new();
-    for Reason { code, text, details } in reasons_with_hosts_counted(found) {
+    for Reason { code, text, details } in reasons_with_hosts_counted(receipt.found_blockers()) {
         lines.push(Line::refused(code, text));
         lines.extend(details.iter().map(|line| Line::Text(format!("  {line}"))));
     }
-    lines.extend(remedies(found, command).into_iter().map(Line::Hint));
+    if let Some(later @ [_, ..]) = receipt.later_blockers.as_deref() {
+        lines.extend(listing("It would also be blocked by:", later));
+    }
+    lines.extend(remedies(receipt, command).into_iter().map(Line::Hint));
     lines
 }
 
@@ -327,29 +338,31 @@ fn stale(found: &Stale, command: Command) -> Vec<Line> {
 }
 
 /// Returns the messages about the blockers that would refuse a sync of a previewed plan.
-pub fn would_be_refused(found: &[Blocker], command: Command) -> Vec<Line> {
-    if found.is_empty() {
+pub fn would_be_refused(receipt: &Receipt, command: Command) -> Vec<Line> {
+    if receipt.blockers.is_empty() {
         return Vec::new();
     }
-    let what = match command {
-        Command::Rollback => "The rollback",
-        _ => "A sync",
+    let heading = match command {
+        Command::Rollback => "The rollback would be blocked now:",
+        _ => "A sync would be blocked now:",
     };
-    let mut lines = vec![Line::Text(format!("{what} would be blocked now:"))];
-    for Reason { code, text, details } in reasons(found) {
+    let mut lines = listing(heading, &receipt.blockers);
+    lines.extend(remedies(receipt, command).into_iter().map(Line::Hint));
+    lines
+}
+
+/// Returns a heading and a list of blockers.
+pub(crate) fn listing(heading: &str, blockers: &[Blocker]) -> Vec<Line> {
+    let mut lines = vec![Line::Text(heading.to_owned())];
+    for Reason { code, text, details } in reasons(blockers) {
         lines.push(Line::Text(format!("  - [{code}] {text}")));
         lines.extend(details.iter().map(|line| Line::Text(format!("    {line}"))));
     }
-    lines.extend(remedies(found, command).into_iter().map(Line::Hint));
     lines
 }
 
 fn conflicts(receipt: &Receipt) -> Option<Conflicts> {
-    let blockers = match &receipt.outcome {
-        Outcome::Refused(blockers) => blockers,
-        _ => &receipt.blockers,
-    };
-    blockers.iter().find_map(|blocker| match blocker {
+    receipt.found_blockers().iter().find_map(|blocker| match blocker {
         Blocker::Conflict(conflicts) => Some(conflicts.clone()),
         _ => None,
     })

@@ -18,7 +18,7 @@ use crate::report::reply::{Messages, OutcomeWord, Reply};
 const HOSTS_LISTED_MAX: usize = 10;
 
 /// The text about a pause.
-const PAUSED: &str = "Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper \
+const PAUSED: &str = "Paused: hosts will not deploy until the next sync or `treekeeper \
      resume`.";
 
 /// An intervention, as JSON output.
@@ -137,7 +137,8 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
 
 /// Returns the warning that hosts redeploy a commit that has failed.
 fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
-    let failed = FailedDeployReport::of(failed, None);
+    let mut failed = FailedDeployReport::of(failed, None);
+    failed.await_fix();
     let ways: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
     [
         Line::Warning(format!("this redeploys {}", failed.sentence())),
@@ -171,15 +172,13 @@ fn stopped(
 fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
     match version {
         ClusterVersion::Paused if is_incomplete => {
-            "Resumed with the version False: the tree is incomplete, so hosts wait until the \
+            "Resumed, but paused: the tree is incomplete, so hosts wait until the \
              next sync finishes it."
                 .to_owned()
         }
-        ClusterVersion::Paused => {
-            "Resumed with the version False: the cluster was paused before the stop, and is \
+        ClusterVersion::Paused => "Resumed: the cluster was paused before the stop, and is \
              paused again."
-                .to_owned()
-        }
+            .to_owned(),
         version => format!("Resumed: hosts should run {version}."),
     }
 }

@@ -5,6 +5,8 @@ use crate::operation::{Outcome, Receipt};
 use crate::plan::display::{conflict_texts, escaped, kept_text};
 use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use crate::report::line::Line;
+use crate::report::remedies::{Command, SyncCommand};
+use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted, follow_up};
 
 /// The most ACLs that are reported; more would hide the result.
@@ -116,7 +118,7 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
     };
     let asked = (!unasked.is_empty()).then(|| {
         let named = listed(&unasked, ORPHANS_NAMED_MAX);
-        format!("note: {named} {verb}; `treekeeper sync --repair --prune-roots` deletes {them}")
+        format!("note: {named} {verb}; `treekeeper plan --prune-roots` shows how to delete {them}")
     });
     reasons.chain(asked).map(Line::Text).collect()
 }
@@ -166,8 +168,8 @@ fn not_compared(receipt: &Receipt) -> Option<String> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
         format!(
-            "Already at {revision:.12}{}. The live tree was not compared; use `treekeeper diff` \
-             or `treekeeper sync --repair`.",
+            "Already at {revision:.12}{}. The live tree was not compared; `treekeeper diff` does that, \
+             and `--repair` reverts drift.",
             branch(receipt)
         )
     })
@@ -176,11 +178,20 @@ fn not_compared(receipt: &Receipt) -> Option<String> {
 /// Returns the hint that a sync would not make the changes of a plan, if that is so.
 pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
     let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref());
-    let at = at.filter(|_| receipt.needs_repair)?;
-    Some(Line::Hint(format!(
-        "the cluster is already at {at:.12}, so a plain sync changes nothing; use `treekeeper \
-         sync --repair`"
-    )))
+    if !receipt.needs_repair {
+        return None;
+    }
+    let mut hint = format!(
+        "the cluster is already at {:.12}, so a plain sync changes nothing",
+        at?
+    );
+    if receipt.blockers.is_empty() {
+        hint += &format!(
+            "; `{}` applies this plan and reverts all drift",
+            SyncCommand::of(receipt, Command::Plan)
+        );
+    }
+    Some(Line::Hint(hint))
 }
 
 /// Returns the sentence that a commit leaves the tree as deployed, if it does.
@@ -213,9 +224,18 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         1 => " in 1 transaction".to_owned(),
         several => format!(" in {several} transactions"),
     };
-    let branch = branch(receipt);
+    let branch = receipt
+        .branch
+        .as_ref()
+        .map(|name| format!("branch {}", printable(name)));
+    let subject = receipt.subject.as_deref().map(quoted_subject);
+    let origin = match (branch, subject) {
+        (Some(branch), Some(subject)) => format!(" ({branch}, {subject})"),
+        (Some(one), None) | (None, Some(one)) => format!(" ({one})"),
+        (None, None) => String::new(),
+    };
     format!(
-        "{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}{branch}."
+        "{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}{origin}."
     )
 }
 

@@ -93,11 +93,7 @@ impl Invocation {
             _ => line.to_owned(),
         };
         for (scope, flag, value) in &self.options {
-            let is_repeatable = matches!(
-                *flag,
-                "--overwrite" | "--take-over" | "--remove-configset" | "--allow-reindex"
-            );
-            if takes(*scope) && (is_repeatable || !arguments.contains(flag)) {
+            if takes(*scope) && !arguments.contains(flag) {
                 line += &format!(
                     " {flag}{}",
                     value

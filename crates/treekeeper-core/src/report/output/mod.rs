@@ -6,3 +6,4 @@ pub mod line;
 pub mod page;
 pub mod reply;
 pub mod shapes;
+pub mod subjects;

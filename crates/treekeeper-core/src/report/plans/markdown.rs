@@ -14,6 +14,7 @@ use crate::plan::{Change, DisplayOptions, Plan};
 use crate::report::check::accepted;
 use crate::report::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
 use crate::report::snapshot::SnapshotReport;
+use crate::report::subjects::named_commit;
 use crate::report::summary::restricted;
 use crate::report::{blockers, counted, follow_up};
 use crate::treefile::Diagnostic;
@@ -44,23 +45,18 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
             about(receipt, view, &mut out);
             // The blockers of the newest commit are irrelevant to drift.
             if !view.is_drift {
-                reasons(
-                    "A sync would be blocked now:",
-                    &receipt.blockers,
-                    view.command,
-                    &mut out,
-                );
+                reasons("A sync would be blocked now:", receipt, view.command, &mut out);
             }
             warnings(receipt, &mut out);
             deletes(&plan, &mut out);
             details(receipt, &plan, view, &mut out);
         }
-        Outcome::Refused(blockers) => {
+        Outcome::Refused(_) => {
             let plan = receipt.plan.as_deref();
             let sum = plan.map(|plan| format!(" {}", summary(plan, &receipt.batches)));
             out.push_str(&format!("**Refused.{}**\n", sum.unwrap_or_default()));
             about(receipt, view, &mut out);
-            reasons("Why:", blockers, view.command, &mut out);
+            reasons("Why:", receipt, view.command, &mut out);
             warnings(receipt, &mut out);
             if let Some(plan) = plan {
                 deletes(plan, &mut out);
@@ -120,7 +116,7 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
                 .map(|name| format!(" of branch {}", code(&crate::model::printable(name))));
             format!(
                 "Commit {}{}",
-                code(&format!("{revision:.12}")),
+                code(&named_commit(revision.as_str(), receipt.subject.as_deref())),
                 branch.unwrap_or_default()
             )
         }
@@ -144,7 +140,8 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
     }
 }
 
-fn reasons(title: &str, found: &[Blocker], command: Command, out: &mut String) {
+fn reasons(title: &str, receipt: &Receipt, command: Command, out: &mut String) {
+    let found = receipt.found_blockers();
     if found.is_empty() {
         return;
     }
@@ -157,7 +154,7 @@ fn reasons(title: &str, found: &[Blocker], command: Command, out: &mut String) {
         ));
     }
     left_out(found.len(), REASONS_MAX, "reason", out);
-    for hint in blockers::remedies(found, command) {
+    for hint in blockers::remedies(receipt, command) {
         out.push_str(&format!("\nHint: {}\n", span(&hint)));
     }
 }
@@ -213,6 +210,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
     }
     let options = DisplayOptions {
         secrets: view.secrets,
+        is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
         origins: receipt.origins.as_ref(),
         orphans_go_by: ORPHANS_GO_BY,

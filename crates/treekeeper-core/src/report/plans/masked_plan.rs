@@ -13,6 +13,7 @@ use crate::plan::json::{PlanAnnotations, write_plan_with};
 use crate::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
 use crate::report::Command;
 use crate::report::ending::Ending;
+use crate::report::remedies::{Override, SyncCommand};
 use crate::report::snapshot::SnapshotReport;
 
 /// The kind of changes that a plan shows.
@@ -38,8 +39,6 @@ pub struct MaskedPlan {
     is_revealed: bool,
     /// Whether the server check was requested, so that the exit code is that of a sync.
     pub is_checked: bool,
-    /// The subject of a rollback's commit; safe to print.
-    pub subject: Option<String>,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<SnapshotReport>,
     /// The working tree that was planned instead of a commit.
@@ -69,7 +68,6 @@ impl MaskedPlan {
             key,
             is_revealed: false,
             is_checked: false,
-            subject: None,
             against: None,
             directory: None,
         }
@@ -132,6 +130,23 @@ impl MaskedPlan {
             _ if self.kind == PlanKind::Drift => &[],
             _ => &self.receipt.blockers,
         }
+    }
+
+    /// Returns the hints for the blockers.
+    pub fn remedies(&self) -> Vec<String> {
+        if self.kind == PlanKind::Drift {
+            return Vec::new();
+        }
+        crate::report::blockers::remedies(&self.receipt, self.command())
+    }
+
+    /// Returns the command that applies the plan, with every override that it needs; `None` if none would be accepted.
+    pub fn accepted_command(&self) -> Option<Override> {
+        if self.kind == PlanKind::Drift {
+            let repair = SyncCommand::repair(self.receipt.revision.as_ref()?);
+            return repair.overriding(self.receipt.later_blockers.as_ref()?);
+        }
+        SyncCommand::of(&self.receipt, self.command()).overriding(&self.receipt.all_blockers()?)
     }
 
     /// Returns the summary line; `None` if no plan was made.
@@ -251,6 +266,7 @@ impl MaskedPlan {
         DisplayOptions {
             secrets: view.secrets,
             origins: self.receipt.origins.as_ref().filter(|_| !view.is_drift),
+            is_drift: view.is_drift,
             last_writes: view.last_writes(&self.receipt),
             is_done: self.kind == PlanKind::Done,
             ..DisplayOptions::default()

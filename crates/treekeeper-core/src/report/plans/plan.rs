@@ -45,6 +45,7 @@ pub fn write_text(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>, 
     let nothing = Plan::default();
     let plan = receipt.plan.as_deref().unwrap_or(&nothing);
     let options = DisplayOptions {
+        is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
         origins: receipt.origins.as_ref(),
         value_width: view.value_width,

@@ -1,10 +1,12 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
 use super::masked_plan::{MaskedPlan, PlanKind};
-use crate::model::printable;
+use crate::model::{Revision, printable};
 use crate::operation::Outcome;
 use crate::report::exit::Exit;
 use crate::report::follow_up::manual_reloads;
+use crate::report::remedies::sentence;
+use crate::report::subjects::named_commit;
 use crate::report::{Command, Line, check, ending, summary};
 
 impl MaskedPlan {
@@ -20,21 +22,18 @@ impl MaskedPlan {
             .against
             .iter()
             .map(|it| format!("Planned against {}, by {}.", it.reported(), it.by));
+        let name = |commit: &Revision| named_commit(commit.as_str(), self.receipt.subject.as_deref());
         let subject = match (&self.directory, &self.receipt.revision) {
             _ if !is_text || !self.is_made() => None,
             (_, Some(revision)) if self.kind == PlanKind::Run(Command::Rollback) => {
-                let subject = self
-                    .subject
-                    .as_ref()
-                    .map(|subject| format!(" ({subject})"))
-                    .unwrap_or_default();
-                Some(format!("Plan for a rollback to {revision:.12}{subject}:"))
+                Some(format!("Plan for a rollback to {}:", name(revision)))
             }
             _ if self.kind != PlanKind::Pending => None,
             (Some(directory), _) => Some(format!("Plan for the files in {}:", printable(directory))),
             (None, revision) => revision.as_ref().map(|revision| {
                 format!(
-                    "Plan for commit {revision:.12}{}:",
+                    "Plan for commit {}{}:",
+                    name(revision),
                     summary::branch(&self.receipt)
                 )
             }),
@@ -59,7 +58,8 @@ impl MaskedPlan {
             }
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
             _ if !self.is_made() => return ending::lines(receipt, command),
-            PlanKind::Drift => return self.repair_hint().filter(|_| !quiet).into_iter().collect(),
+            PlanKind::Drift if quiet || self.plan.is_empty() => return lines,
+            PlanKind::Drift => return self.repair_hints(),
             PlanKind::Pending => {
                 lines.extend(
                     receipt
@@ -83,7 +83,7 @@ impl MaskedPlan {
             .iter()
             .filter_map(|found| found.refusal.as_ref());
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
-        lines.extend(ending::would_be_refused(&receipt.blockers, command));
+        lines.extend(ending::would_be_refused(receipt, command));
         lines
     }
 
@@ -111,11 +111,29 @@ impl MaskedPlan {
         }
     }
 
-    fn repair_hint(&self) -> Option<Line> {
-        let deployed = self.receipt.revision.as_ref().filter(|_| !self.plan.is_empty())?;
-        Some(Line::Hint(format!(
-            "these changes would revert the live tree to {deployed:.12}; apply them with `treekeeper sync --repair \
-             --revision {deployed:.12}`"
-        )))
+    fn repair_hints(&self) -> Vec<Line> {
+        let mut lines = Vec::new();
+        let blockers = self.receipt.later_blockers.as_deref().unwrap_or_default();
+        if !blockers.is_empty() {
+            lines = ending::listing("A repair would be blocked now:", blockers);
+            lines.extend(
+                blockers
+                    .iter()
+                    .map(|blocker| Line::Hint(sentence(&blocker.remedy(), Command::Plan))),
+            );
+        }
+
+        if let Some(repair) = self.accepted_command() {
+            let also = if blockers.is_empty() {
+                String::new()
+            } else {
+                format!(" and {}", repair.consequences())
+            };
+            lines.push(Line::Hint(format!(
+                "to revert all drift{also}, run `{}`",
+                repair.command
+            )));
+        }
+        lines
     }
 }

@@ -15,7 +15,9 @@ use crate::promotion::{
 use crate::report::counted;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
+pub use crate::report::status::ClusterCondition;
 use crate::report::status::{ClusterStatus, Health, HealthReason, SyncReason, SyncStatus};
+use crate::report::subjects::Subjects;
 
 /// The most clusters that a headline names.
 const NAMED_MAX: usize = 3;
@@ -30,6 +32,9 @@ pub struct FleetReport {
     pub stages: Vec<StageReport>,
     /// Current failures that are not specific to one cluster, such as a failing fetch.
     pub problems: Vec<String>,
+    /// The subjects of the commits, by id.
+    #[serde(default)]
+    pub subjects: Subjects,
 }
 
 /// One stage.
@@ -62,73 +67,6 @@ pub struct ClusterReport {
     pub commit: Option<Revision>,
     /// The reason for the state; empty if there is nothing to add.
     pub detail: String,
-}
-
-/// The state of a cluster in the fleet, the most troubled first.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, IntoStaticStr,
-)]
-#[serde(rename_all = "kebab-case")]
-#[strum(serialize_all = "kebab-case", const_into_str)]
-pub enum ClusterCondition {
-    Unreachable,
-    Stopped,
-    /// The newest commit that the cluster deployed has failed.
-    Failed,
-    /// The cluster's commit has failed in another cluster of the stage, or an operator has rejected it.
-    Suspect,
-    Blocked,
-    Pinned,
-    /// The cluster's commit was deployed without the gates of the stage.
-    Ungated,
-    Drifted,
-    Paused,
-    /// The cluster's next commit is due.
-    Pending,
-    Converging,
-    /// The cluster's commit is in the health period or the soak.
-    Watching,
-    /// The cluster's next commit waits for an approval, a window or its turn.
-    Waiting,
-    Ok,
-    /// The cluster's tree cannot be compared, or its health is not known.
-    #[serde(other)]
-    Unknown,
-}
-
-impl ClusterCondition {
-    /// Returns the states that the sync status and the health of a cluster call for.
-    fn of(status: &ClusterStatus) -> (Option<ClusterCondition>, Option<ClusterCondition>) {
-        use ClusterCondition as Is;
-        let (sync, health) = (&status.sync, &status.health);
-        let of_sync = sync.reason.and_then(|reason| match reason {
-            SyncReason::Unreachable => Some(Is::Unreachable),
-            SyncReason::Blocked if status.waits_for_hosts => Some(Is::Converging),
-            SyncReason::Blocked if status.codes == [Code::STOPPED] => None,
-            SyncReason::Blocked | SyncReason::Stalled => Some(Is::Blocked),
-            SyncReason::Pinned => Some(Is::Pinned),
-            SyncReason::Drifted => Some(Is::Drifted),
-            SyncReason::Applying | SyncReason::Pending => Some(Is::Pending),
-            SyncReason::Waiting | SyncReason::Observing => Some(Is::Waiting),
-            SyncReason::Incomparable => Some(Is::Unknown),
-        });
-        let of_health = health.reason.map(|reason| match reason {
-            HealthReason::Unreachable => Is::Unreachable,
-            HealthReason::Failed | HealthReason::RolledBack => Is::Failed,
-            HealthReason::Stopped => Is::Stopped,
-            HealthReason::Paused => Is::Paused,
-            HealthReason::Converging => Is::Converging,
-            HealthReason::Watching => Is::Watching,
-            HealthReason::NeverSynced => Is::Waiting,
-            HealthReason::NoVerdict => Is::Unknown,
-        });
-        (of_sync, of_health)
-    }
-
-    /// Returns whether the cluster needs an operator's attention.
-    pub fn is_troubled(self) -> bool {
-        self <= ClusterCondition::Paused || self == ClusterCondition::Unknown
-    }
 }
 
 impl FleetReport {
@@ -177,11 +115,28 @@ impl FleetReport {
         FleetReport {
             stages,
             problems: Vec::new(),
+            subjects: Subjects::default(),
         }
     }
 
     fn clusters(&self) -> impl Iterator<Item = &ClusterReport> {
         self.stages.iter().flat_map(|stage| &stage.clusters)
+    }
+
+    /// Returns the ids of the deployed commits, and of those that are about to be deployed.
+    pub fn commits(&self) -> Vec<String> {
+        let of_stages = self
+            .stages
+            .iter()
+            .flat_map(|stage| [&stage.commit, &stage.unapproved]);
+        let all = of_stages.chain(self.clusters().map(|cluster| &cluster.commit));
+        let mut ids = Vec::new();
+        for id in all.flatten().map(Revision::to_string) {
+            if !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
+        ids
     }
 
     /// Returns why the fleet needs an operator's attention, if it does; safe to print.
@@ -271,7 +226,9 @@ impl FleetReport {
             }
             lines.push(String::new());
         }
-        lines.pop();
+        let known = self.commits().into_iter().filter(|id| self.subjects.has(id));
+        lines.extend(known.map(|id| self.subjects.name(&id)));
+        lines.pop_if(|line| line.is_empty());
         lines
             .iter()
             .map(|line| printable(line).into_owned() + "\n")
@@ -365,21 +322,10 @@ pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> String {
     )
 }
 
-/// Returns the sentence about a cluster whose commit did not pass the gates of its stage.
-fn ungated(member: &Member) -> Option<String> {
-    let verdict = member.standing.ledger.current_verdict();
-    let commit = &verdict
-        .filter(|it| it.outside_stages && member.stage.is_some())?
-        .commit;
-    Some(format!(
-        "{commit:.12} was deployed outside the stages, without their gates"
-    ))
-}
-
 /// Returns the most troubled of a cluster's states, with the reasons of all states that need a separate remedy.
 fn worst(mut all: Vec<(ClusterCondition, String)>) -> (ClusterCondition, String) {
     use ClusterCondition as Is;
-    all.sort_by_key(|(state, _)| (!state.is_troubled(), *state));
+    all.sort_by_key(|(state, _)| state.rank());
     all.dedup_by_key(|(state, _)| *state);
     let (state, mut detail) = all.first().cloned().unwrap_or((Is::Ok, String::new()));
     let is_separate = |it| {
@@ -400,7 +346,7 @@ fn worst(mut all: Vec<(ClusterCondition, String)>) -> (ClusterCondition, String)
 
 fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
     let mut clusters: Vec<ClusterReport> = clusters.collect();
-    clusters.sort_by_key(|cluster| (!cluster.state.is_troubled(), cluster.state));
+    clusters.sort_by_key(|cluster| cluster.state.rank());
     clusters
 }
 
@@ -465,4 +411,15 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
             None => "Waiting for a new commit".to_owned(),
         },
     }
+}
+
+/// Returns the sentence about a cluster whose commit did not pass the gates of its stage.
+fn ungated(member: &Member) -> Option<String> {
+    let verdict = member.standing.ledger.current_verdict();
+    let commit = &verdict
+        .filter(|it| it.outside_stages && member.stage.is_some())?
+        .commit;
+    Some(format!(
+        "{commit:.12} was deployed outside the stages, without their gates"
+    ))
 }

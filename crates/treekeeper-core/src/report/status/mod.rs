@@ -6,6 +6,7 @@ mod observations;
 mod parts;
 mod sentence;
 mod views;
+mod word;
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use super::hosts::{HostState, MissingReport, RolloutReport};
 use super::owed::FollowUpReport;
 use super::reading::{HostReport, ReadingReport};
 use super::recovery::{FailedDeployReport, HoldReport};
+use super::remedies::Command;
 use super::reply::SCHEMA;
 use super::times::Times;
 use crate::code::Code;
@@ -29,6 +31,7 @@ pub use observations::{Busy, HeldBack, Newest, Observations, Rewind};
 pub use parts::{Condition, Health, HealthReason, HealthState, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
 pub use views::{LocalStatus, MonitorReport};
+pub use word::ClusterCondition;
 
 /// The status of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -64,6 +67,9 @@ pub struct ClusterStatus {
     pub blockers: Vec<String>,
     /// The codes of the blockers for `explain`.
     pub codes: Vec<Code>,
+    /// The hints for the blockers.
+    #[serde(skip)]
+    pub hints: Vec<String>,
     /// The conflicts among the blockers.
     #[serde(skip)]
     pub conflicts: Option<Conflicts>,
@@ -155,6 +161,10 @@ impl ClusterStatus {
             for held in &known.held_back {
                 failed.respect(&held.commit, &held.wait);
             }
+            if let Some(blockers) = look.and_then(|look| look.blockers.as_ref()) {
+                failed.respect_blockers(Command::Sync, blockers);
+            }
+            failed.respect_blockers(Command::Rollback, &known.rollback_blockers);
         }
 
         let blockers = look.map(|look| look.reasons.clone()).unwrap_or_default();
@@ -170,6 +180,7 @@ impl ClusterStatus {
             reading: cluster.clone().map(Arc::new),
             commit: cluster.as_ref().and_then(|cluster| cluster.commit.clone()),
             failed_deploy,
+            hints: look.map(|look| look.hints.clone()).unwrap_or_default(),
             conflicts: look.and_then(|look| look.conflicts.clone()),
             target,
             observed: ObservationTimes {

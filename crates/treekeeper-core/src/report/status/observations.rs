@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::Code;
+use crate::gate::Blocker;
 use crate::model::Revision;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::{Hold, Pause};
@@ -62,6 +63,8 @@ pub struct Observations {
     /// The same for the leader, if this replica is a standby.
     pub leader_git_failure: Option<(String, String)>,
     pub rewind: Option<Rewind>,
+    /// The blockers of a forced rollback from a failed commit, as far as they were checked.
+    pub rollback_blockers: Vec<Blocker>,
 }
 
 /// A restore of ZooKeeper from an older copy.

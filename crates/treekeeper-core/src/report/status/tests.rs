@@ -81,7 +81,7 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
     assert!(!ClusterStatus::of(&known).is_leader);
     known.away = None;
-    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def (no hosts online).");
+    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
     known.record_poll(look(NEWER, Outcome::Planned), "");
@@ -97,7 +97,7 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     known.cluster = cluster(&deployed, drift(0));
     let failed = known.look.clone();
     known.record_poll(Ending::of(&unchanged), "");
-    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def (no hosts online).");
+    insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     (known.look, known.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
@@ -125,7 +125,7 @@ fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
         ..Observations::default()
     };
     known.record_poll(look(DEPLOYED, Outcome::InSync), "");
-    insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def (no hosts online). The tree is being compared with the deployed commit.");
+    insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def. The tree is being compared with the deployed commit.");
     known.is_standby = true;
     assert_eq!(ClusterStatus::of(&known).state, Condition::Observing);
 }

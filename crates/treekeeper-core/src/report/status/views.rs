@@ -15,6 +15,7 @@ use crate::report::hosts::has_vanished;
 use crate::report::reading::ReadingReport;
 use crate::report::recovery::FailedDeployReport;
 use crate::report::reply::{OutcomeWord, Reply};
+use crate::report::subjects::Subjects;
 use crate::report::{age, counted};
 
 /// The most contested znodes that the text names.
@@ -103,6 +104,15 @@ impl ClusterStatus {
         }
     }
 
+    /// Returns the ids of the commits that the text names by their subjects.
+    pub fn commits(&self) -> Vec<String> {
+        let held_back = self.held_back.iter().map(|held| held.commit.to_string());
+        held_back
+            .chain(self.commit.clone())
+            .chain(self.target.clone())
+            .collect()
+    }
+
     /// Returns why the cluster cannot be read now.
     pub fn unreachable(&self) -> Option<&str> {
         (self.health.reason == Some(HealthReason::Unreachable)).then_some(&self.health.message)
@@ -157,7 +167,7 @@ impl ClusterStatus {
     }
 
     /// Returns the status as text; safe to print. With `has_times`, the text includes the times of the observations.
-    pub fn text(&self, has_times: bool, now: Timestamp) -> String {
+    pub fn text(&self, has_times: bool, subjects: &Subjects, now: Timestamp) -> String {
         let row = |name: &str, value: &str| format!("{name:<10}{value}");
         let brief = |word: &str, text: String, message: &str| {
             let is_said = self.sentence.to_lowercase().contains(&message.to_lowercase());
@@ -165,7 +175,7 @@ impl ClusterStatus {
         };
         let mut lines = vec![
             self.sentence.clone(),
-            row("state", self.state.into_str()),
+            row("state", self.word().into_str()),
             row(
                 "sync",
                 &brief(self.sync.status.into_str(), self.sync.text(), &self.sync.message),
@@ -181,7 +191,7 @@ impl ClusterStatus {
         ];
         lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
         if let Some(reading) = &self.reading {
-            lines.extend(reading.rows(self.branch_row(now), &self.pauses, now));
+            lines.extend(reading.rows(self.branch_row(subjects, now), &self.pauses, subjects, now));
         }
         let held = self
             .held_back
@@ -226,7 +236,7 @@ impl ClusterStatus {
             .collect()
     }
 
-    fn branch_row(&self, now: Timestamp) -> Option<String> {
+    fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
         let Some(fetched) = &self.observed.git else {
             let is_compared = self
                 .reading
@@ -242,9 +252,11 @@ impl ClusterStatus {
             tip.or(self.target.as_deref().filter(|_| self.is_behind)),
         ) {
             (0, None) => "up to date".to_owned(),
-            (0, Some(tip)) => format!("at {tip:.12}, which is not newer"),
+            (0, Some(tip)) => format!("at {}, which is not newer", subjects.name(tip)),
             (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),
-            (commits, Some(tip)) => format!("{} ahead, at {tip:.12}", counted(commits, "commit")),
+            (commits, Some(tip)) => {
+                format!("{} ahead, at {}", counted(commits, "commit"), subjects.name(tip))
+            }
         };
         Some(format!(
             "branch    {ahead} (fetched {} ago; --fetch refreshes)",

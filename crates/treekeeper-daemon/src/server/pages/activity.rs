@@ -76,11 +76,12 @@ impl Row {
             at: activity.at.clone(),
             tone: match activity.kind {
                 ActivityKind::Sync | ActivityKind::Heal => GOOD,
+                ActivityKind::Drift if activity.text.starts_with("The tree is in sync") => GOOD,
                 ActivityKind::Refusal | ActivityKind::Drift => WAIT,
                 ActivityKind::Failure => BAD,
                 _ => PLAIN,
             },
-            word: activity.kind.into_str(),
+            word: label(activity.kind),
             text: activity.text.clone(),
             by: activity.by.clone().unwrap_or_default(),
         }
@@ -119,6 +120,15 @@ impl Row {
             .into_iter()
             .chain(advice.map(row))
             .collect()
+    }
+}
+
+/// Returns the manual's word for a kind; the API calls an action an order.
+fn label(kind: ActivityKind) -> &'static str {
+    if kind == ActivityKind::Order {
+        "action"
+    } else {
+        kind.into_str()
     }
 }
 
@@ -161,14 +171,15 @@ pub(crate) async fn activity(
     let mut activities = site.handle.activity().activities;
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
-        let word = activity.kind.into_str();
+        let kind = activity.kind.into_str();
+        let word = label(activity.kind);
         match kinds.iter_mut().find(|(known, ..)| *known == word) {
             Some((_, count, ..)) => *count += 1,
             None => kinds.push((
                 word,
                 1,
-                address("/activity", &[("kind", word)]),
-                word == asked.kind,
+                address("/activity", &[("kind", kind)]),
+                kind == asked.kind,
             )),
         }
     }

@@ -7,6 +7,7 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
+use treekeeper_core::action::ActionKind;
 use treekeeper_core::model::Revision;
 use treekeeper_core::promotion::Facts;
 use treekeeper_core::report::counted;
@@ -14,7 +15,7 @@ use treekeeper_core::report::fleet::{ClusterCondition, ClusterReport, StageRepor
 
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
-use super::{BAD, Frame, GOOD, PLAIN, Tag, WAIT, commit, overview, show, tags};
+use super::{BAD, Frame, GOOD, PLAIN, Tag, WAIT, commit, overview, show, tags, tone};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 
@@ -79,7 +80,7 @@ pub(crate) async fn fleet(
         report.attention(),
         report.stages.iter().flat_map(|it| &it.clusters),
     );
-    let tones: Vec<&str> = clusters.map(|it| tone(&it.state)).collect();
+    let tones: Vec<&str> = clusters.map(|it| tone(it.state)).collect();
     let card = |mut report: StageReport| Card {
         others: report.clusters.split_off(report.clusters.len().min(SHOWN_MAX)),
         offers: offers.of_stage(report.name.as_ref().and_then(|name| facts.stage(name))),
@@ -118,17 +119,20 @@ fn rows(facts: &Facts) -> Vec<Revision> {
         .collect()
 }
 
-fn tone(state: &ClusterCondition) -> &'static str {
-    match state {
-        ClusterCondition::Ok => GOOD,
-        state if state.is_troubled() => BAD,
-        _ => WAIT,
-    }
-}
-
 impl FleetPage {
+    /// Returns the approval of the newest commit that waits for one, for each stage.
+    fn approvals(&self) -> Vec<&Offer> {
+        let newest = |stage: usize| {
+            let cells = self.pipeline.rows.iter().filter_map(|row| row.cells.get(stage));
+            cells
+                .flat_map(|cell| &cell.offers)
+                .find(|offer| offer.kind == ActionKind::Approve)
+        };
+        (0..self.pipeline.stages.len()).filter_map(newest).collect()
+    }
+
     fn tone(&self, state: &ClusterCondition) -> &'static str {
-        tone(state)
+        tone(*state)
     }
 
     fn tags(&self, cluster: &ClusterReport) -> [Tag; 2] {
@@ -141,7 +145,7 @@ impl Card {
         self.report
             .clusters
             .first()
-            .map_or(PLAIN, |worst| tone(&worst.state))
+            .map_or(PLAIN, |worst| tone(worst.state))
     }
 
     /// Returns how many of the other clusters are in each state.

@@ -16,6 +16,7 @@ use treekeeper_core::report::status::ClusterStatus;
 
 use super::changes::{ChangeRange, Changes};
 use super::commit::Commit;
+use super::review::{Review, read_optional};
 use super::{Frame, can_return_to, may, show};
 use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::form::address;
@@ -198,18 +199,27 @@ pub(crate) async fn deployment(
         from: asked.from,
     };
     let status = site.handle.snapshot().report;
+    let row = Row::new(known, commits, (&status, status.commit.as_deref()));
+
+    // The button stays if the plan takes long, because its form plans again.
+    let mut may_go_back = may(&site, &caller, ActionKind::Rollback.role());
+    if may_go_back && row.is_deployment && !row.is_deployed {
+        let planned = read_optional(&site, ClusterQuery::rollback(known.commit.clone())).await;
+        may_go_back = planned.is_none_or(|answer| Review::of_answer(&answer).is_some());
+    }
+
     show(
         StatusCode::OK,
         &DeploymentPage {
             frame: Frame::new(&site, &caller, "/history", format!("Deployment {number}")),
-            row: Row::new(known, commits, (&status, status.commit.as_deref())),
+            row,
             changes: Changes::of(plan, part),
             is_empty: plan.count() == 0,
             backup: (
                 known.backup.iter().take(SAVED_SHOWN_MAX).map(shown).collect(),
                 known.backup.len().saturating_sub(SAVED_SHOWN_MAX),
             ),
-            may_go_back: may(&site, &caller, ActionKind::Rollback.role()),
+            may_go_back,
         },
     )
 }

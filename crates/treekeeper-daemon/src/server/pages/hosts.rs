@@ -10,7 +10,6 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
-use treekeeper_core::model::short_version;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hosts::{HostRow, HostState, HostsReport};
 
@@ -113,7 +112,11 @@ impl Row {
         Row {
             name: host.name.clone(),
             role: host.role.clone().unwrap_or_default(),
-            version: host.version.as_deref().map(short_version).unwrap_or_default(),
+            version: host
+                .version
+                .as_deref()
+                .map(super::shown_version)
+                .unwrap_or_default(),
             last: host.last.clone().unwrap_or_default(),
             tone: tone(host.state),
             word: host.state.into_str(),

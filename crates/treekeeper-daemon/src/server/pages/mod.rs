@@ -19,8 +19,11 @@ pub(super) mod overview;
 mod pipeline;
 pub(super) mod plan;
 mod recovery;
+pub(super) mod refresh;
 pub(super) mod refused;
+mod review;
 mod side_tree;
+mod solr;
 pub(super) mod tree;
 
 use std::borrow::Cow;
@@ -30,10 +33,13 @@ use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::access::{Role, judge};
 use treekeeper_core::action::ActionKind;
+use treekeeper_core::code::Code;
 use treekeeper_core::model::{short_version, unprintable};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::status::{ClusterStatus, Condition, Health, HealthState, SyncState, SyncStatus};
+use treekeeper_core::report::status::{
+    ClusterCondition, ClusterStatus, Health, HealthState, SyncState, SyncStatus,
+};
 
 use super::gate::Caller;
 use super::{RequestContext, assets};
@@ -65,6 +71,8 @@ pub(crate) struct Frame {
     pub(crate) may_stop: bool,
     /// Whether the daemon has several clusters.
     pub(crate) has_fleet: bool,
+    /// Whether the cluster has agents, or may have.
+    pub(crate) has_hosts: bool,
     /// Whether the page reloads on changes, unless the user is filling in a form.
     pub(crate) is_live: bool,
     /// The generation of the published state; the page's content is at least this new.
@@ -85,11 +93,12 @@ impl Frame {
     fn new(site: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
         let report = site.handle.published();
         let report = &report.borrow().report;
-        let (state, is_stopped) = (report.state, report.is_stopped);
+        let (state, is_stopped) = (report.word(), report.is_stopped);
         let is_of_one = site.is_chosen && part != "/fleet";
         Frame {
             title: title.into(),
             part,
+            has_hosts: has_hosts(report) || site.handle.requires_hosts(),
             has_fleet: !site.fleet.sources.is_empty() || !is_of_one,
             cluster: if is_of_one {
                 site.cluster.name.clone()
@@ -136,6 +145,7 @@ impl Frame {
             is_stopped: false,
             may_stop: false,
             has_fleet: false,
+            has_hosts: true,
             is_live: false,
             generation: 0,
         }
@@ -167,7 +177,9 @@ impl Frame {
     }
 
     pub(crate) fn parts(&self) -> impl Iterator<Item = &'static (&'static str, &'static str)> {
-        PARTS.iter()
+        PARTS
+            .iter()
+            .filter(|(address, _)| *address != "/hosts" || self.has_hosts || self.part == "/hosts")
     }
 
     pub(crate) fn style(&self) -> String {
@@ -205,18 +217,36 @@ fn tags(sync: &SyncStatus, health: &Health) -> [Tag; 2] {
     ]
 }
 
+/// Returns whether any host is online, in the roster, awaited or unknown.
+fn has_hosts(status: &ClusterStatus) -> bool {
+    let Some(reading) = &status.reading else {
+        return true;
+    };
+
+    let fleet = reading.reading().fleet.as_ref();
+    let has_roster = fleet.is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()));
+    has_roster
+        || !status.hosts.is_empty()
+        || !status.missing.is_empty()
+        || status.hosts_unknown.is_some()
+        || status.codes.contains(&Code::MISSING_HOSTS)
+}
+
+/// Returns a reported version for display.
+fn shown_version(version: &str) -> String {
+    match version {
+        "None" => "stopped".to_owned(),
+        "False" => "paused".to_owned(),
+        _ => short_version(version),
+    }
+}
+
 /// Returns the colour of a state.
-fn tone(state: Condition) -> &'static str {
+fn tone(state: ClusterCondition) -> &'static str {
     match state {
-        Condition::InSync | Condition::Standby => GOOD,
-        Condition::Converging | Condition::Observing | Condition::Applying | Condition::Pending => WAIT,
-        Condition::Stopped
-        | Condition::Paused
-        | Condition::Unhealthy
-        | Condition::Blocked
-        | Condition::Stalled
-        | Condition::Drifted
-        | Condition::Unknown => BAD,
+        ClusterCondition::Ok => GOOD,
+        state if state.is_troubled() => BAD,
+        _ => WAIT,
     }
 }
 

@@ -13,6 +13,7 @@ use crate::server::gate::Caller;
 
 /// A link to the form of an action.
 pub(super) struct Offer {
+    pub(super) kind: ActionKind,
     pub(super) title: &'static str,
     /// The title with its subject, for screen readers.
     pub(super) label: String,
@@ -149,6 +150,7 @@ impl Offers<'_> {
         let commit = commit.map_or("", Revision::as_str);
         let subject = [stage, &format!("{commit:.12}")].join(" ");
         Offer {
+            kind,
             title: form.title,
             label: format!("{} {}", form.title, subject.trim()),
             address: address(form.address, &[("stage", stage), ("commit", commit)]),

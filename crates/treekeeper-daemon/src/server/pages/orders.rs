@@ -15,12 +15,12 @@ use treekeeper_core::access::Role;
 use treekeeper_core::action::ActionKind;
 use treekeeper_core::model::{shell_word, short_version};
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::report::Command;
 
 use super::changes::ChangeRange;
 use super::commit::Commit;
 use super::plan::Outline;
 use super::recovery::Recovery;
+use super::review::Review;
 use super::{Frame, can_return_to, may, show};
 use crate::app::Problem;
 use crate::app::duration::until;
@@ -175,13 +175,6 @@ impl ActionForm {
             "heal" if deployed.is_empty() => "treekeeper sync --repair".to_owned(),
             "heal" => format!("treekeeper sync --repair --revision {}", short_version(deployed)),
             "abort" => call,
-            "sync" => {
-                let configsets = asked.allow_reindex.split_terminator('/');
-                let flags: String = configsets
-                    .map(|name| format!(" --allow-reindex {}", shell_word(name)))
-                    .collect();
-                format!("treekeeper sync{flags}")
-            }
             name => format!("treekeeper {name}"),
         }
     }
@@ -201,8 +194,6 @@ pub(crate) struct FormParams {
     what: String,
     /// Whether the override is ticked, which recovery from a failed deploy requires.
     force: bool,
-    /// The configsets whose indexes a sync may break, separated by slashes.
-    allow_reindex: String,
     root: String,
     from: usize,
 }
@@ -217,7 +208,9 @@ struct ActionFormPage {
     command: String,
     /// The commit that the action deploys or reverts to.
     commit: Commit,
-    /// The plan of a rollback.
+    /// Whether another commit has replaced the one that the link named.
+    is_replaced: bool,
+    /// The plan of a sync or a rollback.
     outline: Option<Outline>,
     /// The required role, if the caller lacks it.
     needs: &'static str,
@@ -231,6 +224,28 @@ struct ActionFormPage {
 }
 
 impl ActionFormPage {
+    /// Returns the reviewed action, if it needs overrides.
+    fn overriding(&self) -> Option<&Review> {
+        let review = self.outline.as_ref()?.review.as_ref();
+        review.filter(|review| review.overrides.overrides_anything())
+    }
+
+    /// Returns whether the action would be refused with any overrides.
+    fn is_refused(&self) -> bool {
+        self.outline
+            .as_ref()
+            .is_some_and(|outline| outline.review.is_none())
+    }
+
+    /// Returns whether `--force` is a choice, rather than one of the needed overrides.
+    fn offers_force(&self) -> bool {
+        let is_choice = match self.overriding() {
+            Some(review) => self.asked.force && !review.overrides.force,
+            None => self.outline.is_some(),
+        };
+        self.may_force && is_choice
+    }
+
     /// Returns whether the commit of a rollback is still to be chosen.
     fn is_open(&self) -> bool {
         let is_planned = self.outline.as_ref().is_some_and(|outline| outline.is_planned);
@@ -238,23 +253,23 @@ impl ActionFormPage {
     }
 }
 
-/// Returns the form of an action; a rollback's form includes its plan.
+/// Returns the form of an action; that of a sync or a rollback includes its plan.
 pub(crate) async fn ask(
     Extension(site): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     uri: Uri,
     Query(mut asked): Query<FormParams>,
 ) -> Response {
-    let Some(act) = ActionForm::named(uri.path().trim_start_matches("/orders/")) else {
+    let Some(mut act) = ActionForm::named(uri.path().trim_start_matches("/orders/")) else {
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
     let question = match act.name {
         "rollback" if !asked.target.is_empty() => Some(ClusterQuery::rollback(asked.target.clone())),
-        "sync" if (asked.force || !asked.allow_reindex.is_empty()) && !asked.commit.is_empty() => {
-            Some(ClusterQuery::plan(Some(asked.commit.clone())))
-        }
+        // The plan of a named commit would skip the gates of its stage.
+        "sync" => Some(ClusterQuery::plan(None)),
         _ => None,
     };
+    let linked = asked.commit.clone();
     let outline = match question {
         Some(question) => match planned(&site, act, question, &mut asked).await {
             Ok(outline) => Some(outline),
@@ -262,14 +277,30 @@ pub(crate) async fn ask(
         },
         None => None,
     };
-    let needs = if may(&site, &caller, act.kind.role()) {
+
+    // The overrides of a sync determine its title and its role.
+    let review = outline.as_ref().and_then(|outline| outline.review.as_ref());
+    let mut role = act.kind.role();
+    if let Some(review) = review
+        && act.kind == ActionKind::Sync
+    {
+        let button = review.sync_button();
+        act.title = button.title;
+        act.is_grave = button.is_override;
+        role = button.role;
+    }
+    let needs = if may(&site, &caller, role) {
         ""
     } else {
-        act.kind.role().into_str()
+        role.into_str()
     };
+
     let report = site.handle.snapshot().report;
-    let force = if asked.force { " --force" } else { "" };
-    let failed = report.failed_deploy.as_ref().filter(|_| act.name == "resume");
+    let failed = if act.kind == ActionKind::Resume {
+        Recovery::checked(&site, &caller, &report).await
+    } else {
+        None
+    };
     let id = match act.name {
         "sync" | "heal" if !asked.commit.is_empty() => Some(&asked.commit),
         "sync" | "unpin" => report.target.as_ref(),
@@ -282,8 +313,15 @@ pub(crate) async fn ask(
     let page = ActionFormPage {
         commit: Commit::read(&site, id.map_or("", String::as_str)).await,
         frame: Frame::new(&site, &caller, "", act.title),
-        command: act.command(&api, &asked, report.commit.as_deref().unwrap_or_default()) + force,
-        failed: failed.map(|failed| Recovery::new(failed, may(&site, &caller, Role::Admin))),
+        command: match review {
+            Some(review) if review.overrides.overrides_anything() => review.command.clone(),
+            _ => {
+                act.command(&api, &asked, report.commit.as_deref().unwrap_or_default())
+                    + if asked.force { " --force" } else { "" }
+            }
+        },
+        failed,
+        is_replaced: !linked.is_empty() && linked != asked.commit,
         is_rejected: act.name == "rollback" && !can_return_to(&report, &asked.target),
         outline,
         needs,
@@ -307,20 +345,19 @@ async fn planned(
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
-    let command = if act.name == "rollback" {
-        Command::Rollback
-    } else {
-        Command::Sync
-    };
-    if let Some(commit) = plan.ending().commit.filter(|_| command == Command::Rollback) {
-        asked.target = commit;
+    if let Some(commit) = plan.ending().commit {
+        if act.kind == ActionKind::Rollback {
+            asked.target = commit;
+        } else {
+            asked.commit = commit;
+        }
     }
+
     let force = if asked.force { "true" } else { "" };
     let parameters = [
         ("target", &asked.target[..]),
         ("commit", &asked.commit),
         ("force", force),
-        ("allow_reindex", &asked.allow_reindex),
     ];
     let part = ChangeRange {
         page: act.address,
@@ -328,7 +365,7 @@ async fn planned(
         root: &asked.root,
         from: asked.from,
     };
-    Ok(Outline::of(plan, places, command, part))
+    Ok(Outline::of(plan, places, part))
 }
 
 /// Submits the action of a form, and redirects to its outcome.
@@ -363,6 +400,10 @@ pub(super) fn body_of(form: &str, now: Timestamp) -> Result<Map<String, Value>, 
         let value = value.trim().to_owned();
         match &name[..] {
             "force" => body.insert(name, Value::Bool(true)),
+            "overrides" => {
+                body.extend(actions::body(value.as_bytes())?);
+                None
+            }
             "allow_reindex" => body.insert(name, value.split('/').collect()),
             // A pause of the hosts lasts until the next sync.
             "until" | "path" if is_of_hosts => None,

@@ -1,6 +1,6 @@
 //! The overview page: the cluster's status, the progress of the newest commit, and its blockers.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
@@ -10,16 +10,12 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Role;
-use treekeeper_core::code::Code;
-use treekeeper_core::explain;
-use treekeeper_core::gate::Blocker;
 use treekeeper_core::model::short_version;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
 use treekeeper_core::report::reading::HostReport;
-use treekeeper_core::report::remedies::{self, Command};
 use treekeeper_core::report::status::Busy;
 use treekeeper_core::report::status::{ClusterStatus, Condition, SyncReason, capitalized};
 
@@ -28,7 +24,10 @@ use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
 use super::orders::ActionForm;
 use super::recovery::{Recovery, RecoveryStep};
-use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show};
+use super::review::{Button, Review, read_optional};
+use super::solr::Collections;
+use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show, shown_version};
+use crate::app::service::Query as ClusterQuery;
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 use crate::supervisor::Snapshot;
@@ -72,11 +71,12 @@ struct Overview {
     blockers: Vec<String>,
     /// Both sides of each conflict.
     conflict_lines: Vec<String>,
-    /// How to resolve the conflicts.
-    conflict_hint: Option<String>,
-    lifts: Vec<BlockerRemedy>,
+    /// The safe steps for the blockers, and then their override.
+    hints: Vec<String>,
+    codes: Vec<&'static str>,
+    solr: Option<Collections>,
     /// The actions that are available to the caller, most useful first.
-    acts: Vec<ActionForm>,
+    buttons: Vec<Button>,
     drift: String,
     is_drifted: bool,
     contested: Vec<String>,
@@ -111,13 +111,6 @@ struct DeliveryStep {
     address: &'static str,
 }
 
-/// The remedy for a blocker.
-struct BlockerRemedy {
-    code: &'static str,
-    title: &'static str,
-    fix: String,
-}
-
 struct HostView {
     name: String,
     tone: &'static str,
@@ -132,7 +125,7 @@ impl HostView {
             name: host.name.clone(),
             tone: tone(host.state),
             word: host.state.into_str(),
-            version: host.version.as_deref().map(short_version).unwrap_or_default(),
+            version: host.version.as_deref().map(shown_version).unwrap_or_default(),
             error: host.error.clone().unwrap_or_default(),
         }
     }
@@ -152,18 +145,21 @@ pub(crate) async fn overview(
     {
         action = Some(read);
     }
-    let (report, may) = (&snapshot.report, |role| may(&site, &caller, role));
-    let acts = acts(report)
-        .into_iter()
-        .filter(|act| may(act.kind.role()))
-        .collect();
+
+    let report = &snapshot.report;
+    let may = |role| may(&site, &caller, role);
+    let (mut buttons, failed, solr) = tokio::join!(
+        buttons(&site, &caller, report),
+        Recovery::checked(&site, &caller, report),
+        Collections::read(&site, report)
+    );
+    buttons.retain(|button| may(button.role));
+
     let page = Overview {
         commits: commits(&site, report).await,
         answers: action.iter().flat_map(Note::of_outcome).collect(),
-        failed: report
-            .failed_deploy
-            .as_ref()
-            .map(|failed| Recovery::new(failed, may(Role::Admin))),
+        failed,
+        solr,
         holds: report
             .holds
             .iter()
@@ -173,7 +169,7 @@ pub(crate) async fn overview(
         ..page(
             Frame::new(&site, &caller, "/", "Overview").live(),
             &snapshot,
-            acts,
+            buttons,
         )
     };
     show(StatusCode::OK, &page)
@@ -210,7 +206,7 @@ fn headline(report: &ClusterStatus) -> (String, String) {
     }
 }
 
-fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
+fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
     let report = &snapshot.report;
     let missing = report.missing.iter().map(|host| HostView {
         name: host.name.clone(),
@@ -239,12 +235,12 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
         .filter(|line| !conflict_lines.contains(line))
         .cloned()
         .collect();
-    let remedy = report
-        .conflicts
-        .clone()
-        .map(|conflicts| Blocker::Conflict(conflicts).remedy());
 
-    let (sentence, details) = headline(report);
+    let (mut sentence, details) = headline(report);
+    if !frame.has_hosts {
+        sentence = sentence.replace(" (no hosts online)", "");
+    }
+
     Overview {
         frame,
         sentence,
@@ -256,9 +252,10 @@ fn page(frame: Frame, snapshot: &Snapshot, acts: Vec<ActionForm>) -> Overview {
         road: road(report),
         blockers: some(&reasons),
         conflict_lines,
-        conflict_hint: remedy.map(|remedy| capitalized(&remedies::sentence(&remedy, Command::Sync))),
-        lifts: report.codes.iter().filter_map(lift).collect(),
-        acts,
+        hints: report.hints.iter().map(|hint| capitalized(hint)).collect(),
+        codes: report.codes.iter().map(|code| code.as_str()).collect(),
+        solr: None,
+        buttons,
         drift: match &report.drift {
             Drift::Known(_) if !report.drift.is_found() => "none".to_owned(),
             drift => drift.counted(),
@@ -350,7 +347,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
         .version
         .as_deref()
         .filter(|_| converged > 0 && converged == all);
-    let version = version.map(short_version).unwrap_or_default();
+    let version = version.map(shown_version).unwrap_or_default();
     [
         stage("Git", seen, target.clone(), at(&report.times.seen), "/history"),
         stage(
@@ -365,38 +362,58 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
     ]
 }
 
-/// The catalogue, read once.
-static ENTRIES: LazyLock<Vec<explain::Entry>> = LazyLock::new(explain::entries);
+/// Returns the buttons that are useful in the cluster's state: safe steps first, and then an override.
+async fn buttons(site: &RequestContext, caller: &Caller, report: &ClusterStatus) -> Vec<Button> {
+    let form =
+        |name| ActionForm::named(name).map(|form| Button::new(form.title, form.address, form.kind.role()));
 
-fn lift(code: &Code) -> Option<BlockerRemedy> {
-    let entry = ENTRIES.iter().find(|entry| entry.code == *code)?;
-    Some(BlockerRemedy {
-        code: code.as_str(),
-        title: entry.title.split(" (exit code").next().unwrap_or(entry.title),
-        fix: entry.fix.clone(),
-    })
-}
-
-/// Returns the actions that are useful in the cluster's state.
-fn acts(report: &ClusterStatus) -> Vec<ActionForm> {
-    let names: &[&str] = match report.state {
+    let mut buttons = Vec::new();
+    match report.state {
         // Each hold has a button of its own.
-        Condition::Stopped => &[],
-        Condition::Pending if report.sync.reason == Some(SyncReason::Waiting) => &["pause"],
-        Condition::Paused => &["sync"],
-        Condition::Applying => &[],
-        Condition::Blocked if report.codes.contains(&Code::PINNED) || report.conflicts.is_some() => &[],
-        Condition::Blocked | Condition::Stalled | Condition::Pending => &["sync", "pause"],
-        Condition::Unhealthy => &["rollback"],
-        Condition::Drifted => &["heal", "pause"],
-        _ => &["pause"],
-    };
+        Condition::Stopped | Condition::Applying => {}
+        Condition::Pending if report.sync.reason == Some(SyncReason::Waiting) => {
+            buttons.extend(form("pause"))
+        }
+        Condition::Paused | Condition::Blocked | Condition::Stalled | Condition::Pending => {
+            let sync = review(site, caller, Role::Operator, ClusterQuery::plan(None))
+                .await
+                .map(|review| review.sync_button());
+            if sync.as_ref().is_none_or(|sync| sync.is_override) {
+                buttons.push(Button::new("Review the plan", "/plan", Role::Viewer));
+            }
+            buttons.extend(sync);
+            if report.state != Condition::Paused {
+                buttons.extend(form("pause"));
+            }
+        }
+        Condition::Unhealthy => buttons.extend(form("rollback")),
+        Condition::Drifted => {
+            let repair = review(site, caller, Role::Admin, ClusterQuery::Drift(None)).await;
+            buttons.push(Button::new("Review the drift", "/drift", Role::Viewer));
+            buttons.extend(repair.and_then(|review| review.heal_button()));
+            buttons.extend(form("pause"));
+        }
+        _ => buttons.extend(form("pause")),
+    }
+
     // A standby cannot see whether the leader is working on a pending commit.
     let may_be_running = report.busy.is_some()
         || report.state == Condition::Applying
         || (report.state == Condition::Pending && !report.is_leader);
-    let names = names.iter().copied().chain(may_be_running.then_some("abort"));
-    names.filter_map(ActionForm::named).collect()
+    if may_be_running {
+        buttons.extend(form("abort"));
+    }
+    buttons
+}
+
+/// Returns the action of a plan, if it would be accepted and the caller has the role to use it.
+async fn review(site: &RequestContext, caller: &Caller, role: Role, query: ClusterQuery) -> Option<Review> {
+    // A plan is expensive, so it is not made for a button that would be hidden.
+    if !may(site, caller, role) {
+        return None;
+    }
+    let answer = read_optional(site, query).await?;
+    Review::of_answer(&answer)
 }
 
 #[cfg(test)]
@@ -461,6 +478,14 @@ mod tests {
         ALL STOP: deploys and syncs are blocked. | Stopped by ada since noon: disk full. `treekeeper resume` lifts the stop.
         0defaced0def is not deployed. | The plan deletes 97% of /jobs (30 of 31 znodes); the limit is 30%.
         ");
+    }
+
+    #[test]
+    fn a_stop_and_a_pause_are_shown_in_words() {
+        assert_eq!(
+            ["None", "False", "v1"].map(shown_version),
+            ["stopped", "paused", "v1"]
+        );
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The plan and drift pages, and the plan outline that the rollback form also shows.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
@@ -9,19 +8,19 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::access::Role;
-use treekeeper_core::action::ActionKind;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::masked_plan::MaskedPlan;
-use treekeeper_core::report::{Command, blockers, counted};
+use treekeeper_core::report::status::capitalized;
+use treekeeper_core::report::{blockers, counted};
 
 use super::changes::{ChangeRange, Changes};
 use super::commit::Commit;
+use super::review::{Button, Review};
 use super::{Frame, may, show};
 use crate::app::inspect::places::SourceLines;
 use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::gate::Caller;
-use crate::server::{RequestContext, answer, form};
+use crate::server::{RequestContext, answer};
 
 /// The query parameters that select which changes are shown.
 #[derive(Default, Deserialize)]
@@ -43,10 +42,8 @@ struct PlanPage {
     outline: Outline,
     /// The link to all changes, if the page shows only some.
     whole: &'static str,
-    may_sync: bool,
-    /// The form that deploys a schema although it breaks an index, if the caller may do that.
-    reindex: Option<String>,
-    may_heal: bool,
+    /// The sync or the heal, if it would be accepted from the caller.
+    button: Option<Button>,
 }
 
 /// A reason why a plan cannot be applied.
@@ -71,16 +68,13 @@ pub(super) struct Outline {
     pub(super) remedies: Vec<String>,
     pub(super) warnings: Vec<String>,
     pub(super) changes: Changes,
+    /// The action that applies the plan, if any would be accepted.
+    pub(super) review: Option<Review>,
 }
 
 impl Outline {
     /// Returns the outline of a plan; for drift, it includes the last write of each znode.
-    pub(super) fn of(
-        plan: &MaskedPlan,
-        places: &SourceLines,
-        command: Command,
-        part: ChangeRange<'_>,
-    ) -> Outline {
+    pub(super) fn of(plan: &MaskedPlan, places: &SourceLines, part: ChangeRange<'_>) -> Outline {
         let (ending, found, summary) = (plan.ending(), plan.blockers(), plan.summary());
         let reason = |reason: blockers::Reason| Reason {
             code: reason.code.as_str(),
@@ -101,7 +95,8 @@ impl Outline {
             summary: summary.unwrap_or_else(|| "There is no plan.".to_owned()),
             is_empty: plan.count() == 0,
             reasons,
-            remedies: blockers::remedies(found, command),
+            remedies: plan.remedies().iter().map(|hint| capitalized(hint)).collect(),
+            review: Review::of(plan),
             warnings: ending
                 .warnings
                 .into_iter()
@@ -157,20 +152,13 @@ async fn page(
         from: asked.from,
     };
     let commit = Commit::read(site, &plan.ending().commit.unwrap_or_default()).await;
-    let findings = plan.ending().schema_findings;
-    let blocked = findings.iter().filter(|finding| finding.blocks);
-    let configsets: BTreeSet<&str> = blocked
-        .filter_map(|finding| finding.configset.rsplit('/').next())
-        .collect();
-    let reindex = (!configsets.is_empty() && may(site, caller, Role::Admin)).then(|| {
-        form::address(
-            "/orders/sync",
-            &[
-                ("commit", &commit.id),
-                ("allow_reindex", &Vec::from_iter(configsets.clone()).join("/")),
-            ],
-        )
-    });
+    let outline = Outline::of(plan, places, part);
+    let review = outline.review.as_ref();
+    let button = if is_drift {
+        review.and_then(Review::heal_button)
+    } else {
+        review.map(Review::sync_button)
+    };
 
     let is_part = !asked.root.is_empty() || asked.from > 0;
     show(
@@ -180,11 +168,9 @@ async fn page(
             is_drift,
             count: counted(plan.count(), "znode"),
             commit,
-            outline: Outline::of(plan, places, Command::Plan, part),
+            outline,
             whole: if is_part { address } else { "" },
-            reindex,
-            may_sync: configsets.is_empty() && may(site, caller, ActionKind::Sync.role()),
-            may_heal: may(site, caller, ActionKind::Heal.role()),
+            button: button.filter(|button| may(site, caller, button.role)),
         },
     )
 }

@@ -3,8 +3,14 @@
 use treekeeper_core::access::Role;
 use treekeeper_core::action::ActionKind;
 use treekeeper_core::report::recovery::{FailedDeployReport, HoldReport, NextStep};
+use treekeeper_core::report::status::ClusterStatus;
 
+use super::may;
+use super::review::{Review, read_optional};
+use crate::app::service::Query;
+use crate::server::RequestContext;
 use crate::server::form::address;
+use crate::server::gate::Caller;
 
 /// A failed deploy, and the steps that replace its commit.
 pub(super) struct Recovery {
@@ -24,7 +30,26 @@ pub(super) struct RecoveryStep {
 }
 
 impl Recovery {
-    pub(super) fn new(failed: &FailedDeployReport, may_force: bool) -> Recovery {
+    /// Returns the recovery of a cluster, without the buttons that a plan shows to be refused.
+    ///
+    /// A button stays if its plan takes long, because an incident needs it, and its form plans again.
+    pub(super) async fn checked(
+        site: &RequestContext,
+        caller: &Caller,
+        status: &ClusterStatus,
+    ) -> Option<Recovery> {
+        let failed = status.failed_deploy.as_ref()?;
+        let mut recovery = Recovery::new(failed, may(site, caller, Role::Admin));
+
+        let mut checks = Vec::new();
+        for (way, step) in recovery.ways.iter_mut().zip(&failed.next_steps) {
+            checks.push(way.hide_if_refused(site, step));
+        }
+        futures_util::future::join_all(checks).await;
+        Some(recovery)
+    }
+
+    fn new(failed: &FailedDeployReport, may_force: bool) -> Recovery {
         Recovery {
             sentence: failed.sentence(),
             ways: failed
@@ -37,11 +62,26 @@ impl Recovery {
 }
 
 impl RecoveryStep {
+    async fn hide_if_refused(&mut self, site: &RequestContext, step: &NextStep) {
+        let query = match step.action.as_str() {
+            _ if self.address.is_empty() => return,
+            "sync" => Query::plan(None),
+            "rollback" => Query::rollback(step.commit.as_deref().unwrap_or("1").to_owned()),
+            _ => return,
+        };
+
+        let answer = read_optional(site, query).await;
+        if answer.is_some_and(|answer| Review::of_answer(&answer).is_none()) {
+            self.address.clear();
+        }
+    }
+
     fn of_step(step: &NextStep, may_force: bool) -> RecoveryStep {
         let form = |path, name, commit| address(path, &[(name, commit), ("force", "true")]);
         let (button, address) = match (step.action.as_str(), step.commit.as_deref()) {
             ("sync", Some(commit)) => ("Deploy the fix", form("/orders/sync", "commit", commit)),
             ("approve" | "wait", _) => ("Open the pipeline", "/fleet".to_owned()),
+            ("plan", _) => ("Open the plan", "/plan".to_owned()),
             ("sync", None) => ("", String::new()),
             (_, commit) => (
                 "Roll back",

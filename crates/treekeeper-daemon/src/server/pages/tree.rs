@@ -17,9 +17,10 @@ use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
 use treekeeper_core::znode_path::live_path;
 
 use super::code::{self, LINES_MAX, Line, untabbed};
+use super::review::read_optional;
 use super::side_tree::{self, Level};
 use super::{Frame, show};
-use crate::app::inspect::browse::ZnodeDetails;
+use crate::app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::form::address;
 use crate::server::gate::Caller;
@@ -70,6 +71,8 @@ struct TreePage {
 }
 
 struct Child {
+    /// `None` if the values were not read.
+    value: Option<ValueExcerpt>,
     name: String,
     address: String,
     children: usize,
@@ -130,6 +133,21 @@ pub(crate) async fn tree(
     let drifted = site.handle.snapshot().drifted;
     let mut page = page(frame, &path, tab, (level, znode, &drifted), files);
     page.levels = side_tree::levels(&site, &path).await;
+
+    if tab == "data" && !level.children.is_empty() {
+        let paths = level
+            .children
+            .iter()
+            .map(|child| path.join(&child.name))
+            .collect();
+        if let Some(Answer::Values(values)) =
+            read_optional(&site, ClusterQuery::Values(paths)).await.as_deref()
+        {
+            for (child, value) in page.children.iter_mut().zip(values) {
+                child.value = Some(value.clone());
+            }
+        }
+    }
     show(StatusCode::OK, &page)
 }
 
@@ -238,6 +256,7 @@ impl Child {
         );
         marks.extend(child.unread.then_some("unreadable"));
         Child {
+            value: None,
             name: child.name.clone(),
             address: address("/tree", &[("path", path.as_str())]),
             children: child.children,

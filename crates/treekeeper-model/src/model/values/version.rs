@@ -87,6 +87,15 @@ impl ClusterVersion {
         }
     }
 
+    /// Returns the version for people; `Display` writes None and False, as the log lines and JSON must.
+    pub fn in_words(&self) -> String {
+        match self {
+            ClusterVersion::Stop => "stopped".to_owned(),
+            ClusterVersion::Paused => "paused".to_owned(),
+            version => version.to_string(),
+        }
+    }
+
     /// Returns whether this version names `revision`.
     pub fn is(&self, revision: &Revision) -> bool {
         matches!(self, ClusterVersion::Text(text) if *text == *revision.as_str())

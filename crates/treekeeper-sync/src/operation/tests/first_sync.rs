@@ -17,11 +17,11 @@ fn world() -> World {
 fn what_no_file_names_is_not_deleted_by_the_first_sync() {
     insta::assert_snapshot!(world().sync(), @"
     read fetch relate files read lock read observe files release
-    refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that no tree file defines
+    refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.mode = Mode::Plan), @"
     read fetch relate files read observe files
-    planned, would be refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that no tree file defines
+    planned, would be refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
     ");
 }
 

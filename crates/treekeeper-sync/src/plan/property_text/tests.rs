@@ -8,6 +8,7 @@ use crate::model::{HashKey, decode};
 fn change(old: &str, new: &str) -> String {
     let key = HashKey::new([7; 16]);
     let view = PropertyView {
+        is_drift: false,
         secrets: Secrets::Hashed(SecretNames::built_in(), &key),
         width: Some(60),
     };
@@ -153,6 +154,7 @@ fn texts_are_compared_line_by_line() {
 #[test]
 fn bytes_are_counted_and_hashed() {
     let view = PropertyView {
+        is_drift: false,
         secrets: Secrets::Masked(SecretNames::built_in()),
         width: Some(60),
     };
@@ -165,7 +167,11 @@ fn bytes_are_counted_and_hashed() {
         ),
     ]
     "#);
-    let full = PropertyView { width: None, ..view };
+    let full = PropertyView {
+        is_drift: false,
+        width: None,
+        ..view
+    };
     assert_eq!(full.property(&Text::from("x"), &bytes(b"\xff")), "x = '\\xff'");
 }
 
@@ -356,6 +362,7 @@ fn secrets_stay_masked_however_a_value_changed() {
         assert!(!shown.contains("hunter"), "{shown}");
     }
     let view = PropertyView {
+        is_drift: false,
         secrets: Secrets::Masked(SecretNames::built_in()),
         width: Some(60),
     };

@@ -100,14 +100,14 @@ fn what_no_file_names_is_listed_for_trees_that_were_never_synced() {
             .map(|found| [vec![found.to_string()], found.details()].concat().join("\n  "))
     };
     insta::assert_snapshot!(text(&["b"]).unwrap(), @"
-    /a and 1 more were never synced by treekeeper, and contain 2 znodes and 2 properties that no tree file defines
+    /a and 1 more were never synced by treekeeper, and contain 2 znodes and 2 properties that are not in git
       owner of /a
       string_value of /c
       /a/queue
       /a/queue/1
     ");
     insta::assert_snapshot!(text(&["a", "c"]).unwrap(), @"
-    /b was never synced by treekeeper, and contains 1 znode that no tree file defines
+    /b was never synced by treekeeper, and contains 1 znode that is not in git
       /b/old
     ");
     assert_eq!(text(&["a", "b", "c"]), None);

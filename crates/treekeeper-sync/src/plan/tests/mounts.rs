@@ -82,8 +82,7 @@ fn other_bytes_are_other_data_and_secrets_in_them_stay_hidden() {
         of(r#"{"a": 1}"#, r#"{"a": 2}"#),
         of("x", "x"),
     ].concat(), @r#"
-    ~ /a
-        ~ string_value = '{"a": 1}' -> '{"a":1}'
+    ~ /a: {"a": 1} -> {"a":1}
     Plan: 0 to create, 1 to change, 0 to delete.
     ~ /a
         ~ string_value = '' -> ' '

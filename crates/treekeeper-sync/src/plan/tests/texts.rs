@@ -438,9 +438,9 @@ fn drift_is_shown_apart_from_what_the_commit_changes() {
     - /a/gone
     Drift since the last sync:
     ~ /a
-        ~ m = 7 -> 1
+        ~ m: live 7, git 1
     ~ /b
-        ~ n = 3 -> 1
+        ~ n: live 3, git 1
     + /b/lost
     - /b/extra
     Plan: 2 to create, 2 to change, 2 to delete (1 transaction, 241 bytes).

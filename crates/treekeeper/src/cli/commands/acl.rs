@@ -84,7 +84,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     }
     if report.changed.is_some_and(|changed| changed > 0) && !global.quiet {
         let hint =
-            "if an [[acl.rule]] names a principal that has changed, apply it with `treekeeper sync --repair`";
+            "if an [[acl.rule]] names a principal that has changed, `treekeeper plan` shows how to apply it";
         lines.push(Line::Hint(hint.to_owned()));
     }
     if !global.json {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 use treekeeper_core::action::Overrides;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::Scope;
 
 use crate::app::Problem;
 use crate::app::deploy::plan_file;
@@ -74,7 +75,7 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
         ..Overrides::default()
     };
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
-    hints::repeat("apply", None, &overrides);
+    hints::add(|reader| reader.add(Scope::Command("apply"), "--reason", options.why.reason.as_ref()));
     let service = global.service()?.waiting(options.lock_wait.duration());
     let (saved, asked) = (
         Arc::new(plan_file::read(&options.file)?),

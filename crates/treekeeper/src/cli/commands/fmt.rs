@@ -114,7 +114,7 @@ fn report(files: &[CheckedFile], quiet: bool, check: bool, secrets: &SecretNames
         say::say(&format!("Formatted {some} of {all}."));
     } else if check && some > 0 {
         say::line(&Line::error(format!("{some} of {all} not in canonical form")));
-        say::hint("run `treekeeper fmt` with the same paths to format them");
+        say::hint("run the same command without `--check` to format them");
     }
     if !wrong.is_empty() {
         let then = "; files with errors are left unchanged";

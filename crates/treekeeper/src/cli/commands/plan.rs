@@ -93,7 +93,6 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         on_drift: options.on_drift.asked,
         ..Overrides::default()
     };
-    hints::repeat("sync", options.revision.as_deref(), &overrides);
     let preview = SyncPreview {
         revision: options.revision.clone(),
         overrides,

@@ -3,12 +3,14 @@
 use clap::Args;
 use treekeeper_core::action::{Action, RollbackBody};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::Scope;
 
 use crate::app::Problem;
 use crate::app::service::{Preview, Query};
 use crate::cli::action::ActionArgs;
 use crate::cli::flags::{LockWait, OnDriftArgs};
 use crate::cli::global::Global;
+use crate::cli::hints;
 use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
@@ -64,6 +66,13 @@ pub struct RollbackArgs {
 
 /// Goes back to a commit and pins the cluster there.
 pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
+    hints::add(|reader| {
+        reader.add(
+            Scope::Command("rollback"),
+            "--reason",
+            options.action.why.reason.as_ref(),
+        )
+    });
     let rollback = RollbackBody {
         target: options.target.clone(),
         commit: None,

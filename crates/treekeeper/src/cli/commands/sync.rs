@@ -3,6 +3,7 @@
 use clap::Args;
 use treekeeper_core::action::{Action, Overrides, SyncBody};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::Scope;
 
 use crate::app::Problem;
 use crate::app::service::{Preview, Query, SyncPreview};
@@ -51,7 +52,7 @@ pub struct SyncArgs {
     /// Allow this plan to delete up to N znodes and remove up to N properties
     #[arg(long, value_name = "N")]
     allow_delete: Option<usize>,
-    /// Let the first sync of this top-level znode delete descendants that no tree file defines; repeatable
+    /// Let the first sync of this top-level znode delete descendants that are not in git; repeatable
     #[arg(long, value_name = "/ROOT")]
     take_over: Vec<String>,
     /// Allow a commit that does not descend from the deployed one
@@ -90,7 +91,14 @@ pub struct SyncArgs {
 /// Runs a sync and returns its exit code.
 pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let (revision, overrides, server) = (options.revision.clone(), overrides(options), &options.server);
-    hints::repeat("sync", revision.as_deref(), &overrides);
+    hints::add(|reader| {
+        reader.add(
+            Scope::Command("sync"),
+            "--reason",
+            options.action.why.reason.as_ref(),
+        );
+        options.wait.add_to(reader);
+    });
     if options.dry_run {
         let preview = SyncPreview {
             revision,

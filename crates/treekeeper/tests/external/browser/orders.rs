@@ -66,7 +66,7 @@ fn an_admin_orders_everything() {
     site.session.set("/shop/database", br#"{"pool":99}"#);
     wait("the drift", || {
         browser.open(&site.url("/drift"));
-        browser.text().contains("pool = 99 -> 10")
+        browser.text().contains("pool: live 99, git 10")
     });
     browser.press("Heal");
     send(&browser, "Healed to");

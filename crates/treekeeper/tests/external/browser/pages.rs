@@ -79,7 +79,6 @@ fn every_page_works_without_scripts() {
         ("Plan", "Nothing to change"),
         ("Drift", "Nothing to change"),
         ("Tree", " children"),
-        ("Hosts", "No hosts are registered"),
         ("History", "web shop"),
         ("Activity", "Activity"),
         ("Overview", "The tree is in sync"),
@@ -118,7 +117,7 @@ fn a_keyboard_is_enough() {
         seen.push(focused());
         assert!(seen.len() < 30, "{seen:?}");
     }
-    assert!(seen.iter().any(|text| text == "Hosts"), "{seen:?}");
+    assert!(seen.iter().any(|text| text == "History"), "{seen:?}");
     browser.keys(&[ENTER]);
     wait("the form", || browser.address().ends_with("/orders/stop"));
     wait("the reason", || {

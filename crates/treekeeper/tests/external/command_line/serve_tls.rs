@@ -59,8 +59,8 @@ fn people_without_zookeeper_ask_the_daemon() {
         })
         .collect();
     assert_snapshot!(shown.join("\n"), @"
-    At version SHORT (no hosts online).
-    state     in-sync
+    At version SHORT.
+    state     ok
     sync      synced
     health    healthy
     version   COMMIT

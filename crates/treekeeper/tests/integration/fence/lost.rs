@@ -71,13 +71,13 @@ fn expire_in_flight(fate: Fate, status: i32) -> (Scene, [String; 2], String) {
 #[test]
 fn a_session_that_expires_after_the_transaction_was_applied_is_a_success() {
     let (scene, [_, after], talk) = expire_in_flight(Fate::AfterAndDark, 0);
-    insta::assert_snapshot!(talk, @"
+    insta::assert_snapshot!(talk, @r#"
     warning: the session was lost after everything had been applied
     ~ /app/changed
     + /app/new
     - /app/gone
-    Synced to ID: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to ID: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     expect_after(&scene, &after);
 }
 

@@ -137,7 +137,9 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     );
     for text in [
         said(&reading),
-        status.rows(None, &[], NOW.parse().unwrap()).join("\n"),
+        status
+            .rows(None, &[], &Default::default(), NOW.parse().unwrap())
+            .join("\n"),
     ] {
         assert!(
             text.contains("skipped the canary db-1, which was offline"),

@@ -4,10 +4,11 @@ use crate::gate::{self, Blocker, Policy};
 use crate::model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
 use crate::model::{ClusterVersion, printable};
 use crate::report::hosts::missing;
+use crate::report::recovery::FailedDeployReport;
 
 /// Summarizes the state of a cluster in one sentence.
-pub(super) fn sentence(cluster: &ClusterReading) -> String {
-    let condition = condition(cluster);
+pub(super) fn sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
+    let condition = condition(cluster, failed);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
     match cluster.pin().filter(|_| !is_stopped) {
         Some(pin) => {
@@ -22,7 +23,7 @@ pub(super) fn sentence(cluster: &ClusterReading) -> String {
     }
 }
 
-fn condition(cluster: &ClusterReading) -> String {
+fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
     if cluster.hosts_node.is_none() {
         return format!("Never synced: {} does not exist.", cluster.hosts_path);
     }
@@ -35,7 +36,7 @@ fn condition(cluster: &ClusterReading) -> String {
     }
     let state = cluster.state.state();
     if version == ClusterVersion::Stop {
-        return stop_sentence(cluster);
+        return stop_sentence(cluster, failed);
     }
     if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
         let to = state.applying_commit();
@@ -49,7 +50,7 @@ fn condition(cluster: &ClusterReading) -> String {
         );
     }
     if version == ClusterVersion::Paused {
-        return "Paused: hosts will not deploy (the version is False), and the next sync does not \
+        return "Paused: hosts will not deploy, and the next sync does not \
              wait for them. `treekeeper resume` ends the pause."
             .to_owned();
     }
@@ -69,6 +70,7 @@ fn condition(cluster: &ClusterReading) -> String {
         .count()
         + vanished
     {
+        _ if hosts == 0 && missing.is_empty() => format!("At version {}.", version.short()),
         _ if hosts == 0 => format!("At version {} (no hosts online{missing}).", version.short()),
         0 => format!(
             "Converged: {hosts} of {hosts} hosts at {}{missing}.",
@@ -83,7 +85,7 @@ fn condition(cluster: &ClusterReading) -> String {
 }
 
 /// Returns the sentence about a stop.
-fn stop_sentence(cluster: &ClusterReading) -> String {
+fn stop_sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
     let note = match gate::stopped(cluster, &Policy::default(), None) {
         Some(Blocker::Stopped { note: Some(note), .. }) => note,
         Some(Blocker::Stopped {
@@ -97,11 +99,11 @@ fn stop_sentence(cluster: &ClusterReading) -> String {
         1 => " 1 host reports an error.".to_owned(),
         several => format!(" {several} hosts report errors."),
     };
-    let resume = match FailedDeploy::of(cluster) {
-        Some(failed) => format!("would redeploy {:.12}", failed.commit),
-        None => "lifts the stop".to_owned(),
+    let resume = match failed {
+        Some(failed) => format!("Resuming would redeploy {:.12}", failed.commit),
+        None => "`treekeeper resume` lifts the stop".to_owned(),
     };
-    format!("ALL STOP, {note}.{failing} `treekeeper resume` {resume}.")
+    format!("ALL STOP, {note}.{failing} {resume}.")
 }
 
 /// Returns the version that hosts should run, unless the cluster is stopped, paused or broken.

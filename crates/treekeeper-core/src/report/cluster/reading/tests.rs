@@ -30,12 +30,12 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
 
 #[test]
 fn one_sentence_says_how_the_cluster_is() {
-    let said = |version, hosts: &[_]| sentence(&cluster(version, hosts));
+    let said = |version, hosts: &[_]| sentence(&cluster(version, hosts), None);
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
     insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");
     insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is not a string, a number, None or False.");
-    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy (the version is False), and the next sync does not wait for them. `treekeeper resume` ends the pause.");
+    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy, and the next sync does not wait for them. `treekeeper resume` ends the pause.");
 }
 
 #[test]

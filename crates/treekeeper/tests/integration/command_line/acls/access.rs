@@ -62,7 +62,7 @@ fn a_znode_that_may_not_be_written() {
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -77,8 +77,8 @@ fn a_znode_that_may_not_be_written() {
     ~ /a/h
     ~ /a/i
     ~ /a/z
-    Synced to <next short>: 0 created, 10 changed, 0 deleted in 5 transactions (branch main).
-    ");
+    Synced to <next short>: 0 created, 10 changed, 0 deleted in 5 transactions (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -353,17 +353,17 @@ fn who_can_read_new_znodes_is_reported() {
     scene.configure(&text);
     scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
     let planned = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&planned.stderr), @"
-    Plan for commit <next short> (branch main):
+    assert_snapshot!(scene.words(&planned.stderr), @r#"
+    Plan for commit <next short> "Edit" (branch main):
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
-    ");
+    "#);
     let json = scene.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);
     let doctor = scene.treekeeper.run(&["doctor"]).stdout;
     let line = doctor.lines().find(|line| line.contains("new znodes"));
     assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below /, only treekeeper can read them");
-    assert_snapshot!(scene.words(&scene.treekeeper.run(&["sync"]).expect(0).stderr), @"
+    assert_snapshot!(scene.words(&scene.treekeeper.run(&["sync"]).expect(0).stderr), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -371,8 +371,8 @@ fn who_can_read_new_znodes_is_reported() {
     + /a/b/c
     + /a/d
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
-    Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <next short>: 2 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 /// What may not be read is left out and named.

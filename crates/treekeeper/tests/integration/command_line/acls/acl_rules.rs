@@ -33,7 +33,7 @@ fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
         + &rule("/*/a", "self = 'rwa', anyone = 'r'")
         + &rule("/typo", TIGHT);
     commit(&secured, "first", TREE, &rules);
-    assert_snapshot!(secured.run("sync", 0), @"
+    assert_snapshot!(secured.run("sync", 0), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -44,8 +44,8 @@ fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
     + /configs/b
     note: /configs and another new znode get the ACL digest:keeper:cdrwa, digest:solr:r; only digest:keeper, digest:solr can read them
     note: /configs/a gets the ACL digest:keeper:rwa, world:anyone:r; anyone can read it
-    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     let acls = ["/configs", "/configs/a", "/configs/b"].map(|path| secured.acl(path));
     assert_eq!(
         acls,
@@ -62,14 +62,14 @@ fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
 fn report_mode_shows_differences_and_changes_none() {
     let secured = synced("");
     commit(&secured, "second", TREE, &rule("/configs/a", TIGHT));
-    assert_snapshot!(secured.run("plan", 0), @"
+    assert_snapshot!(secured.run("plan", 0), @r#"
     ? /configs/a (ACL differs from its rule, not enforced)
         - world:anyone:cdrwa
         + digest:keeper:cdrwa
         + digest:solr:r
     Nothing to change. 1 ACL differs from its rule.
-    Plan for commit <second short> (branch main):
-    ");
+    Plan for commit <second short> "Edit" (branch main):
+    "#);
     assert!(
         secured
             .run("sync", 0)
@@ -109,7 +109,7 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
         &TREE.replacen("v = 1", "v = 2", 1),
         &rule("/configs/*", TIGHT),
     );
-    assert_snapshot!(secured.run("plan", 0), @"
+    assert_snapshot!(secured.run("plan", 0), @r#"
     ~ /configs/a
         ~ v = 1 -> 2
     ~ /configs/a (ACL)
@@ -121,10 +121,10 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
         + digest:keeper:cdrwa
         + digest:solr:r
     Plan: 0 to create, 1 to change, 0 to delete, 2 ACLs to set.
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     note: 2 znodes would be backed up first, for the old ACLs
-    ");
-    assert_snapshot!(secured.run("sync", 0), @"
+    "#);
+    assert_snapshot!(secured.run("sync", 0), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -133,8 +133,8 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
     ~ /configs/a
     ~ /configs/a (ACL)
     ~ /configs/b (ACL)
-    Synced to <second short>: 0 created, 1 changed, 0 deleted, 2 ACLs set in 5 transactions (branch main).
-    ");
+    Synced to <second short>: 0 created, 1 changed, 0 deleted, 2 ACLs set in 5 transactions (branch main, "Edit").
+    "#);
     assert_eq!(secured.acl("/configs/a"), "keeper:cdrwa solr:r v2");
     assert_eq!(secured.acl("/configs/b"), "keeper:cdrwa solr:r v1");
     assert!(secured.run("history", 0).contains("+0 ~1 -0, 2 ACLs, 2 saved"));

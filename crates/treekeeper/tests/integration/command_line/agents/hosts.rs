@@ -39,7 +39,8 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing, last seen at TIME
       host web-2 is missing, last seen at TIME
-    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily; `treekeeper sync --force` continues without them
+    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
     let before = scene.freeze_tree();
     scene.treekeeper.run(&["sync"]).expect(4);
@@ -51,7 +52,8 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing since TIME
       host web-2 is missing since TIME
-    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily; `treekeeper sync --force` continues without them
+    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: nothing waits for it while it is offline.");
     assert_snapshot!(scene.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
@@ -61,30 +63,30 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     web-1  web   -        drained by MACHINE at TIME
     ");
     scene.said(&["sync"]);
-    assert_snapshot!(scene.printed(&["status"]), @"
-    At version <second short> (no hosts online).
-    state     in-sync
+    assert_snapshot!(scene.printed(&["status"]), @r#"
+    At version <second short>.
+    state     ok
     sync      synced
     health    healthy
     version   <second>
-    deployed  <second short> by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     scene.said(&["hosts", "drain", "web-1", "--end"]);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     At version <second short> (no hosts online, 1 missing).
-    state     in-sync
+    state     ok
     sync      synced
     health    healthy
     version   <second>
-    deployed  <second short> by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  missing since TIME
-    ");
+    "#);
 }
 
 #[test]
@@ -110,7 +112,8 @@ fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
     INFO ZK Version: <first>
     refused[TK1018]: host web-1 is missing
     refused[TK1018]: 0 hosts are online, but at least 1 are required
-    hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`); `treekeeper sync --force` continues without them
+    hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.printed(&["hosts"]), @"
     No host is online, 1 missing.

@@ -29,7 +29,7 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(scene.session.text("/hosts"), "10.0.0.1,10.0.0.2");
     assert!(scene.session.json("/web-hosts")["version"].is_string());
-    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At version <first short> (no hosts online).");
+    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At version <first short>.");
 }
 
 #[test]
@@ -51,7 +51,8 @@ fn the_cluster_says_which_node_it_is() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
     scene.session.delete("/web-hosts/web-1");
     scene.treekeeper.run(&["sync"]).expect(0);
@@ -63,6 +64,7 @@ fn the_cluster_says_which_node_it_is() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1016]: this cluster keeps its hosts at /web-hosts, but this configuration uses /hosts
+    hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
     scene.treekeeper.run(&["sync", "--adopt"]).expect(0);

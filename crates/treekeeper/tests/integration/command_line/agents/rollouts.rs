@@ -47,20 +47,20 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     web-1  -     <first short>  deploying, 1 commit behind
     web-2  -     <first short>  waiting, 1 commit behind
     ");
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Converging: 0 of 2 hosts at <second short>.
     state     converging
     sync      synced
     health    progressing: hosts have not converged
     version   <second>
-    deployed  <second short> by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     rollout   waiting for the canary web-1, then 1 other host
     host      web-1  <first short>  behind
     host      web-2  <first short>  behind
-    ");
+    "#);
     std::fs::write(canary.home().join("run/go"), "").expect("it can be written");
     for name in ["web-1", "web-2"] {
         wait("the second version", || {
@@ -80,7 +80,8 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1018]: no canary is online: web-1
-    hint: start the agent on a canary, or change `canary` in [hosts]; `treekeeper sync --force` syncs anyway, but hosts still wait for a known canary until it returns or is drained
+    hint: start the agent on a canary, or change `canary` in [hosts]
+    hint: to sync anyway (hosts still wait for a known canary until it returns or is drained), run `treekeeper sync --force`
     ");
 }
 

@@ -76,7 +76,7 @@ fn check_shows_and_writes_nothing() {
     ");
     assert_snapshot!(output.stderr, @r"
     error: 1 of 2 files not in canonical form
-    hint: run `treekeeper fmt` with the same paths to format them
+    hint: run the same command without `--check` to format them
     ");
     assert_eq!(text(&treekeeper, "trees/a.zk"), UNTIDY);
     let output = treekeeper.run(&["fmt", "--check", "--json", "trees"]).expect(2);

@@ -28,7 +28,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     file    o.zkx:2 (overlay)
     over    a.zk:3
     commit  <second>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
@@ -36,7 +36,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     /crm  password = •••
     file    a.zk:4
     commit  <first>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
@@ -45,7 +45,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     file    a.zk:2
     and     o.zkx:1 (overlay)
     commit  <first>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
       password = •••  (a.zk:4)
@@ -68,7 +68,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
         "commit": "<second>",
         "date": "TIME",
         "line": 4,
-        "subject": "a tree of REPOSITORY"
+        "subject": "Edit"
       },
       "live": "same",
       "others": [],
@@ -121,12 +121,12 @@ fn drift_and_what_is_not_deployed_yet_are_reported() {
     };
     assert_snapshot!(live(&["/crm", "threads"]), @"
     synced  <second> by MACHINE at TIME
-    live    differs: `treekeeper plan` shows how, `treekeeper sync --repair` repairs it
+    live    differs: `treekeeper diff` shows the drift, and how to repair it
     ");
     scene.session.delete("/crm/data");
     assert_snapshot!(live(&["/crm/data", "n"]), @"
     synced  <second> by MACHINE at TIME
-    live    missing: `treekeeper sync --repair` repairs it
+    live    missing: `treekeeper diff` shows how to repair it
     ");
     let third = scene.commit("third", &[("a.zk", BASE), ("o.zkx", "/crm\n  threads = 3\n")]);
     assert_snapshot!(live(&["/crm", "threads", "--revision", &third]), @"
@@ -162,7 +162,7 @@ fn what_no_file_defines_is_reported() {
     "#);
     scene.commit("none", &[("b.zk", "/b\n")]);
     scene.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined it: `treekeeper sync --repair --prune-roots` deletes it.");
+    assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it.");
 }
 
 #[test]

@@ -253,20 +253,20 @@ fn an_import_is_refused_like_a_sync() {
     "#);
     lock.release();
     scene.said(&["stop", "--reason", "fire"]);
-    assert_snapshot!(import("/x\n", &[], 5), @r"
+    assert_snapshot!(import("/x\n", &[], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: lift the stop with `treekeeper resume`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 5), @r"
+    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: lift the stop with `treekeeper resume`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/l"], 5), @r"
+    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/l"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: lift the stop with `treekeeper resume`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
 }
 

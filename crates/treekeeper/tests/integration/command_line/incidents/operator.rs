@@ -27,31 +27,31 @@ fn a_stop_is_ended_by_resume() {
     hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(version(&scene), json!(null));
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     ALL STOP, by MACHINE since TIME: fire. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
     health    suspended: the cluster is stopped
-    version   None
-    deployed  <first short> by MACHINE at TIME
+    version   stopped
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(version(&scene), before);
     assert_eq!(stop_note(&scene), json!(null));
-    assert_snapshot!(scene.printed(&["status"]), @"
-    At version <first short> (no hosts online).
-    state     in-sync
+    assert_snapshot!(scene.printed(&["status"]), @r#"
+    At version <first short>.
+    state     ok
     sync      synced
     health    healthy
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
 }
 
 #[test]
@@ -80,17 +80,17 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     let before = version(&scene);
     scene.session.set("/hosts", br#"{"version":null,"why":"disk"}"#);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
     health    suspended: the cluster is stopped
-    version   None
-    deployed  <first short> by MACHINE at TIME
+    version   stopped
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     assert_snapshot!(scene.said(&["stop"]), @r"
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
@@ -126,19 +126,19 @@ fn resume_to_a_named_version() {
     warning: the live tree is still at <first short>, the last deployed commit; the next sync updates it
     ");
     assert_eq!(version(&scene), json!(other));
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     The version has been changed manually.
     state     pending
     sync      out-of-sync
     health    healthy
     version   HEX
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
               the version has since been changed manually
     drift     unknown: HEX is not a branch, tag or commit of the repository
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     problem   the tree cannot be compared: HEX is not a branch, tag or commit of the repository
-    ");
+    "#);
 }
 
 #[test]
@@ -161,44 +161,44 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
         .session
         .set("/treekeeper/state", state.to_string().as_bytes());
     scene.session.set("/hosts", br#"{"version":null}"#);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      out-of-sync: a sync is incomplete
     health    suspended: the cluster is stopped
-    version   None
-    deployed  <first short>
+    version   stopped
+    deployed  <first short> "Edit"
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
-    assert_snapshot!(scene.said(&["resume"]), @r"
-    Resumed with the version False: the tree is incomplete, so hosts wait until the next sync finishes it.
+    "#);
+    assert_snapshot!(scene.said(&["resume"]), @"
+    Resumed, but paused: the tree is incomplete, so hosts wait until the next sync finishes it.
     3 of 9 batches of 012345678901 were applied: `treekeeper sync` finishes it.
     ");
     assert_eq!(version(&scene), json!(false));
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Incomplete: 3 of 9 batches of 012345678901 were applied; the next sync finishes it.
-    state     paused
+    state     pending
     sync      out-of-sync: a sync is incomplete
     health    progressing: a sync is incomplete
-    version   False
-    deployed  <first short>
+    version   paused
+    deployed  <first short> "Edit"
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
-    assert_snapshot!(scene.said(&["sync"]), @"
+    "#);
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -220,7 +220,8 @@ fn a_stop_before_the_first_sync_holds_it() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["resume"], 1), @"
     error[TK1117]: no previous version is recorded
@@ -234,27 +235,27 @@ fn a_stop_before_the_first_sync_holds_it() {
 fn a_pause_ends_with_the_next_sync() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     let before = version(&scene);
-    assert_snapshot!(scene.said(&["pause"]), @"Paused: hosts will not deploy (the version is False) until the next sync or `treekeeper resume`.");
+    assert_snapshot!(scene.said(&["pause"]), @"Paused: hosts will not deploy until the next sync or `treekeeper resume`.");
     assert_eq!(version(&scene), json!(false));
-    assert_snapshot!(scene.printed(&["status"]), @"
-    Paused: hosts will not deploy (the version is False), and the next sync does not wait for them. `treekeeper resume` ends the pause.
+    assert_snapshot!(scene.printed(&["status"]), @r#"
+    Paused: hosts will not deploy, and the next sync does not wait for them. `treekeeper resume` ends the pause.
     state     paused
     sync      synced
     health    suspended: host deploys are paused
-    version   False
-    deployed  <first short> by MACHINE at TIME
+    version   paused
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     scene.said(&["pause"]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(version(&scene), before);
 }
 
@@ -277,7 +278,7 @@ fn a_pause_does_not_lift_a_stop() {
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed with the version False: the cluster was paused before the stop, and is paused again.");
+    assert_snapshot!(scene.said(&["resume"]), @"Resumed: the cluster was paused before the stop, and is paused again.");
     assert_eq!(
         version(&scene),
         json!(false),

@@ -25,7 +25,11 @@ fn history(scene: &Scene) -> Value {
 fn table(scene: &Scene) -> String {
     let words = |line: &str| {
         let columns: Vec<&str> = line.split_whitespace().collect();
-        let took = columns.len() - 2;
+        let took = columns
+            .iter()
+            .position(|word| ["by", "MACHINE"].contains(word))
+            .expect("an author")
+            - 1;
         [&columns[..took], &columns[took + 1..]].concat().join(" ")
     };
     let printed = scene.printed(&["history"]);
@@ -75,11 +79,11 @@ fn one_deployment_shows_what_its_commit_changed() {
 #[test]
 fn the_history_shows_every_deployment_newest_first() {
     let scene = scene();
-    assert_snapshot!(table(&scene), @"
+    assert_snapshot!(table(&scene), @r#"
     no commit when kind changes by
-    2 <second short> TIME sync +1 ~1 -1 MACHINE
-    1 <first short> TIME sync +2 ~0 -0 MACHINE
-    ");
+    2 <second short> TIME sync +1 ~1 -1 MACHINE "Edit"
+    1 <first short> TIME sync +2 ~0 -0 MACHINE "Edit"
+    "#);
     let reported = history(&scene);
     let mut newest = reported["deployments"][0].clone();
     assert!(
@@ -129,7 +133,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
     scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
     assert_eq!(entries(&scene).len(), 2);
     scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE");
+    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @r#"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE "Edit""#);
 }
 
 #[test]
@@ -205,33 +209,33 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     - /a/new
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.words(&output.stderr), @r"
+    assert_snapshot!(scene.words(&output.stderr), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Rolled back to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction.
+    Rolled back to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction ("Edit").
     The cluster is pinned at <first short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
-    ");
+    "#);
     assert_snapshot!(scene.printed(&["tree", "/a"]), @r"
     /a
       n = 1
       /old
     ");
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
-    state     blocked
+    state     pinned
     sync      out-of-sync
     health    healthy
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     pinned    at <first short> by MACHINE since TIME; `treekeeper unpin` lifts it
     drift     none
-    branch    1 commit ahead, at <second short> (fetched 0s ago; --fetch refreshes)
+    branch    1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
-    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @"3 <first short> TIME rollback +1 ~1 -1 MACHINE");
+    "#);
+    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @r#"3 <first short> TIME rollback +1 ~1 -1 MACHINE "Edit""#);
     // The command that the last deployment suggested for undoing it is what was run.
     let reported = history(&scene);
     let undo = |place: usize| reported["deployments"][place]["inverse"].clone();
@@ -267,18 +271,18 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
             "{arguments:?}"
         );
     }
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/new
         + password = •••
     - /a/old
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
     hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
-    ");
+    "#);
     // Drift is repaired while the cluster is pinned.
     let first = scene.repository.git(&["rev-parse", "HEAD~1"]);
     scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
@@ -304,7 +308,7 @@ fn unpin_leads_forward_again() {
     ");
     assert_eq!(scene.freeze_tree(), before);
     assert_eq!(scene.session.json("/treekeeper/state")["pinned"], json!(null));
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -312,8 +316,8 @@ fn unpin_leads_forward_again() {
     ~ /a
     + /a/new
     - /a/old
-    Synced to <third short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to <third short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     scene.treekeeper.run(&["rollback", "1"]).expect(0);
     scene.said(&["stop"]);
     assert_snapshot!(scene.said(&["unpin"]), @"
@@ -351,21 +355,21 @@ fn steps_lead_further_back_and_never_to_what_was_undone() {
 fn a_rollback_to_what_is_deployed_pins_it() {
     let scene = scene();
     let tree = scene.freeze_tree();
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @r#"
     Nothing to change: 2 znodes are in sync.
     INFO VCS Version: <second>
     INFO ZK Version: <second>
     INFO Importing a.zk
-    Rolled back to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction.
+    Rolled back to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction ("Edit").
     The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
-    ");
+    "#);
     assert_eq!(scene.freeze_tree(), tree);
     let all = scene.freeze();
     assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>. The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <second short>. The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
@@ -381,12 +385,16 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     scene.commit("second", &[("a.zk", &format!("/a\n{children}"))]);
     scene.treekeeper.run(&["sync"]).expect(0);
     scene.session.create("/hosts/web", br#"{"version":"older"}"#);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 4), @r"
+    assert_snapshot!(scene.refusal(&["rollback", "1"], 4), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> <second>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version, or add `--force` to roll back without them
+    It would also be blocked by:
+      - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: review the deletions in the plan
+    hint: to continue without these hosts and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
     let output = scene.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
     assert!(
@@ -399,38 +407,43 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
+    hint: review the deletions in the plan
+    hint: to allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
     scene.said(&["stop"]);
     assert_snapshot!(scene.refusal(&["rollback", "1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: lift the stop with `treekeeper resume`, or override it with `--force`
+    It would also be blocked by:
+      - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: review the deletions in the plan
+    hint: to lift the stop by deploying and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
-    assert_snapshot!(scene.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r"
+    assert_snapshot!(scene.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r#"
     CRITICAL ALL STOP, cluster version is None
     INFO VCS Version: <first>
     INFO ZK Version: None
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Rolled back to <first short>: 0 created, 0 changed, 30 deleted in 1 transaction.
+    Rolled back to <first short>: 0 created, 0 changed, 30 deleted in 1 transaction ("Edit").
     The cluster is pinned at <first short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
-    ");
+    "#);
 }
 
 #[test]
 fn a_dry_rollback_shows_and_writes_nothing() {
     let scene = scene();
     let before = scene.freeze();
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0)), @r#"
     ~ /a
         ~ n = 2 -> 1
     + /a/old
     - /a/new
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for a rollback to <first short> (a tree of REPOSITORY):
-    ");
+    Plan for a rollback to <first short> "Edit":
+    "#);
     assert_eq!(scene.freeze(), before);
     let json: Value =
         serde_json::from_str(&scene.treekeeper.stdout(&["rollback", "1", "--json"])).expect("JSON");
@@ -448,13 +461,14 @@ fn the_plan_of_a_refused_rollback_is_shown() {
     scene.treekeeper.run(&["sync"]).expect(0);
     scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
     let shown = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(4);
-    assert_snapshot!(scene.both(&shown), @"
+    assert_snapshot!(scene.both(&shown), @r#"
     ~ /a
         ~ n = 2 -> 1
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for a rollback to <first short> (a tree of REPOSITORY):
+    Plan for a rollback to <first short> "Edit":
     The rollback would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <second>)
-    hint: wait until the hosts report the version, or add `--force` to roll back without them
-    ");
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper rollback 1 --force`
+    "#);
 }

@@ -17,18 +17,18 @@ fn status_shows_hosts_and_what_ails_them() {
     scene
         .session
         .create("/hosts/web-1", format!("{{\"version\":\"{id}\"}}").as_bytes());
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Converged: 1 of 1 hosts at <first short>.
-    state     in-sync
+    state     ok
     sync      synced
     health    healthy
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  <first short>
-    ");
+    "#);
     scene.session.create(
         "/hosts/web-2",
         br#"{"version":"old","error":"no space\u001b[31m"}"#,
@@ -39,16 +39,16 @@ fn status_shows_hosts_and_what_ails_them() {
         .create("/hosts/web-4", br#"{"version =>":"/hosts/web-1"}"#);
     let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
     lock.hold();
-    assert_snapshot!(scene.printed(&["status"]), @r"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Converging: 2 of 4 hosts at <first short>.
-    state     converging
+    state     failed
     sync      synced
     health    degraded: the hosts were to deploy <first short>, which failed on web-2
     failed    <first short> on web-2
     next      roll back to the previous deployment: `treekeeper rollback 1 --force`
     next      push a fix and deploy it: `treekeeper sync --force`
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
@@ -56,7 +56,7 @@ fn status_shows_hosts_and_what_ails_them() {
     host      web-2  old  behind  error: no space\u{1b}[31m
     host      web-3  no version  behind
     host      web-4  <first short>
-    ");
+    "#);
     assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
     {
       "ahead": {
@@ -291,7 +291,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     ");
     scene.session.set("/hosts", br#"{"version":0}"#);
     assert_snapshot!(scene.printed(&["status"]), @"
-    At version 0 (no hosts online).
+    At version 0.
     state     pending
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed

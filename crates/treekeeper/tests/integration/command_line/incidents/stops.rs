@@ -19,22 +19,23 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     // An operator ends the stop with another tool, and later a host raises one of its own.
     scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
     scene.session.set("/hosts", br#"{"version":null}"#);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
     health    suspended: the cluster is stopped
-    version   None
-    deployed  <first short> by MACHINE at TIME
+    version   stopped
+    deployed  <first short> "Edit" by MACHINE at TIME
     note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["stop", "--reason", "flood"]), @r"
     The cluster is already stopped.
@@ -44,7 +45,8 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(version(&scene), before);
@@ -67,41 +69,45 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: lift the stop with `treekeeper resume`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.printed(&["status"]), @r"
-    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. `treekeeper resume` would redeploy <first short>.
+    assert_snapshot!(scene.printed(&["status"]), @r#"
+    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. Resuming would redeploy <first short>.
     state     stopped
-    sync      synced
+    sync      out-of-sync: <next short> is not deployed: the cluster is stopped by MACHINE since TIME: two hosts are down
     health    degraded: the hosts were to deploy <first short>, which failed on web-1, web-3
     failed    <first short> on web-1, web-3
+    next      deploy the newer commit <next short>: `treekeeper sync --force`
     next      roll back to 012345678901: `treekeeper rollback 012345678901 --force`
-    next      push a fix and deploy it: `treekeeper sync --force`
-    version   None
-    deployed  <first short> by MACHINE at TIME
+    version   stopped
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  012345678901  error: disk\u{1b}[31m full
     host      web-2  fine
     host      web-3  no version  error: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    ");
+    blocked   host web-1 at 012345678901 reports: disk\u{1b}[31m full
+    blocked   host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
+    "#);
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&plan.stderr), @r"
-    Plan for commit <next short> (branch main):
+    assert_snapshot!(scene.words(&plan.stderr), @r#"
+    Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full
         host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
-    ");
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    "#);
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
         scene.session.create(&path, br#"{"error":"me too"}"#);
@@ -120,11 +126,12 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
       host x-16 without a version reports: me too
       host x-17 without a version reports: me too
       and 2 more: `treekeeper status` lists them all
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.said(&["resume"]), @r"
     warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
-    hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix and deploy it: `treekeeper sync --force`
+    hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix, and see how to deploy it: `treekeeper status --fetch`
     Resumed: hosts should run <first>.
     13 of 13 hosts must still deploy it before another commit can be synced:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
@@ -198,19 +205,19 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     assert_snapshot!(said, @"Automatic syncs are paused until TIME by MACHINE: a drill.");
     scene.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
     assert_eq!(version(&scene), before);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Automatic syncs are paused until TIME by MACHINE: a drill.
     state     paused
     sync      synced
     health    suspended
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     paused    automatic syncs until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
     paused    self-healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free
-    ");
+    "#);
     assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
     assert!(!scene.printed(&["status"]).contains("daemons"));
     assert_snapshot!(scene.refusal(&["pause", "--until", "2h"], 64), @"

@@ -140,7 +140,7 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     );
     scene.treekeeper.run(&["sync", "--force"]).expect(0);
     let said = scene.treekeeper.run(&["rollback", "1"]).expect(4).stderr;
-    assert!(said.contains("`--force` to `treekeeper rollback REV"), "{said}");
+    assert!(said.contains("`treekeeper rollback 1 --force`"), "{said}");
 }
 
 #[test]

@@ -45,14 +45,14 @@ fn a_diff_shows_what_others_changed_and_when() {
     assert_snapshot!(scrubbed(&scene.words(&output.stdout)), @"
     Drift since the last sync:
     ~ /a  (written WHEN)
-        ~ n = 2 -> 1
+        ~ n: live 2, git 1
         ~ password = ••• (changed, HASHES)
     + /a/b
         + m = 1
     - /z/extra  (written WHEN)
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.words(&output.stderr), @"hint: these changes would revert the live tree to <first short>; apply them with `treekeeper sync --repair --revision <first short>`");
+    assert_snapshot!(scene.words(&output.stderr), @"hint: to revert all drift, run `treekeeper sync --repair --revision <first short>`");
     let (_, stat) = scene.session.try_get("/a").expect("/a is there");
     assert!(
         output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
@@ -185,28 +185,28 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     assert_snapshot!(scene.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     assert_eq!(scene.said(&["sync", "--quiet"]), "");
     let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(reported["outcome"], json!("same-version"));
     let output = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&output.stderr), @"
-    Plan for commit <first short> (branch main):
+    assert_snapshot!(scene.words(&output.stderr), @r#"
+    Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
-    ");
+    hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
+    "#);
     scene.configure("repair = true\n");
     assert!(
         !scene.said(&["plan"]).contains("hint"),
         "now a sync does repair it"
     );
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
@@ -215,8 +215,8 @@ fn an_equal_version_is_not_compared_and_says_so() {
     ~ /a
     + /a/b
     - /z/extra
-    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.json("/a")["n"], json!(1));
 }
 
@@ -241,7 +241,7 @@ fn a_plan_separates_drift_from_the_changes_of_the_commit() {
         + new = 'yes'
     Drift since the last sync:
     ~ /a
-        ~ n = 2 -> 1
+        ~ n: live 2, git 1
     + /a/b
         + m = 1
     - /z/extra

@@ -37,7 +37,7 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
         "keep",
     );
     scene.configure("on_drift = \"keep\"\n");
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -47,8 +47,8 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
     ~ /app/ours
     note: drift is kept at /app/gone, /app/gone/child, /app/new, /app/theirs
     note: conflict: /app/both was also changed in ZooKeeper, and the commit wins
-    Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.children("/app"), ["both", "new", "ours", "theirs"]);
     let texts =
         ["both", "ours", "theirs"].map(|name| scene.session.json(&format!("/app/{name}"))["n"].clone());
@@ -81,7 +81,8 @@ fn refuse_lists_the_drift_and_writes_nothing() {
       /app/gone/child
       /app/theirs
       /app/new
-    hint: `treekeeper diff` shows the drift and `treekeeper capture` writes it into a clone; add `--on-drift keep` to leave it, or `--on-drift overwrite` to revert it
+    hint: `treekeeper diff` shows the drift and `treekeeper capture --take-live` writes it into a clone; add `--on-drift keep` to leave it
+    hint: to revert all drift (with a backup), run `treekeeper sync --on-drift overwrite`
     ");
     let clean = Scene::synced(&[("a.zk", FIRST)]);
     clean.commit("second", &[("a.zk", "/app\n  /both\n    n = 2\n  /other\n")]);

@@ -48,10 +48,7 @@ fn znodes_of_applications_are_neither_written_nor_reported() {
     commit(&scene, "second", OWNED, "2");
     assert_snapshot!(scene.printed(&["plan"]), @"
     Changes in this commit:
-    ~ /configs/a/config
-        ~ text: 1 line changed
-            - 1  1
-            + 1  2
+    ~ /configs/a/config: 1 -> 2
     Drift since the last sync:
     - /configs/b/other
     = /configs/b is kept: it contains an application's znodes

@@ -121,7 +121,7 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
         "changed",
         &[("a.zk", changed.as_str()), ("l.zk", "/l\n  m = 'x'\n")],
     );
-    assert_snapshot!(without_hashes(&scene.both(&against(&scene, &[]).expect(0))), @"
+    assert_snapshot!(without_hashes(&scene.both(&against(&scene, &[]).expect(0))), @r#"
     ~ /a
         ~ n = 1 -> 2
         ~ password = ••• (changed)
@@ -129,11 +129,12 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
     - /a/c
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Planned against a snapshot of TIME, just taken, by MACHINE.
-    Plan for commit <changed short> (branch main):
+    Plan for commit <changed short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
-    ");
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
+    "#);
     let json = against(&scene, &["--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert!(
@@ -160,7 +161,8 @@ fn gates_are_judged_by_the_snapshot() {
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
 }
 

@@ -48,7 +48,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     assert_snapshot!(shown(&scene, &["diff"], "text"), @"
     Drift since the last sync:
     ~ /a
-        ~ n = 2 -> 1
+        ~ n: live 2, git 1
         ~ password = ••• (changed, OLD -> NEW)
     + /a/b
     - /a/extra
@@ -69,7 +69,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     ```diff
      Drift since the last sync:
     ! /a
-    !     n = 2 -> 1
+    !     n: live 2, git 1
     !     password = ••• (changed, OLD -> NEW)
     + /a/b
     - /a/extra
@@ -79,7 +79,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     ");
     for format in ["text", "markdown"] {
         let [plan, diff, dry_run] = COMMANDS.map(|command| shown(&scene, command, format));
-        assert_eq!(plan.replace(" of branch `main`", ""), diff, "{format}");
+        assert_eq!(plan.replace(" \"Edit\"` of branch `main`", "`"), diff, "{format}");
         assert_eq!(plan, dry_run, "{format}");
     }
     let changes = |command: &[&str]| {
@@ -134,16 +134,18 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
         .expect(3);
     let said = scene.words(&output.stdout);
     let lines: Vec<&str> = said.lines().filter(|line| !line.contains("/a/n")).collect();
-    assert_snapshot!(lines.join("\n"), @"
+    assert_snapshot!(lines.join("\n"), @r#"
     **Refused. Plan: 0 to create, 0 to change, 30 to delete.**
 
-    Commit `<none short>` of branch `main`, against the live tree.
+    Commit `<none short> "Edit"` of branch `main`, against the live tree.
 
     **Why:**
 
     - `TK1007` `the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%`
 
-    Hint: ``review the plan (the same command with `--dry-run`), then add `--allow-delete 30` to allow it once``
+    Hint: ``review the deletions; `--dry-run` shows the whole plan``
+
+    Hint: `` to allow the deletions once, run `treekeeper sync --allow-delete 30` ``
 
     **Deletes 30 znodes:**
 
@@ -155,7 +157,7 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
     ```
 
     </details>
-    ");
+    "#);
     assert!(
         said.contains("\n- `/a/n29`\n") && said.contains("\n- /a/n29\n"),
         "{said}"

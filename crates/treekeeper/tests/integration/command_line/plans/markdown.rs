@@ -28,11 +28,11 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
         "a.zk",
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
     )]);
-    assert_snapshot!(comment(&scene, 0), @"
+    assert_snapshot!(comment(&scene, 0), @r#"
     **Nothing to change: 3 znodes are in sync.**
 
-    Commit `<first short>` of branch `main`, against the live tree.
-    ");
+    Commit `<first short> "Edit"` of branch `main`, against the live tree.
+    "#);
     scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
     scene.commit(
         "next",
@@ -45,16 +45,18 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
     assert!(!said.contains("canary"), "{said}");
     assert_eq!(hashes.len(), 2, "a changed secret is told by two hashes");
     assert_ne!(hashes[0], hashes[1], "and they differ");
-    assert_snapshot!(said, @"
+    assert_snapshot!(said, @r#"
     **Plan: 1 to create, 1 to change, 2 to delete (1 transaction, N bytes).**
 
-    Commit `<next short>` of branch `main`, against the live tree.
+    Commit `<next short> "Edit"` of branch `main`, against the live tree.
 
     **A sync would be blocked now:**
 
     - `TK1002` `host web-1 has not converged (old -> <first>)`
 
-    Hint: `` wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync` ``
+    Hint: ``wait until the hosts report the version (see `treekeeper status`)``
+
+    Hint: `` to continue without these hosts, run `treekeeper sync --force` ``
 
     **Deletes 2 znodes:**
 
@@ -75,17 +77,17 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
     ```
 
     </details>
-    ");
+    "#);
 }
 
 #[test]
 fn wrong_files_and_failures_are_comments_too() {
     let scene = Scene::synced(&[("a.zk", "/a\n")]);
     scene.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
-    assert_snapshot!(comment(&scene, 1), @"
+    assert_snapshot!(comment(&scene, 1), @r#"
     **Found 1 error in the files.**
 
-    Commit `<wrong short>` of branch `main`, against the live tree.
+    Commit `<wrong short> "Edit"` of branch `main`, against the live tree.
 
     ```text
     error[TK0205]: backquotes are not supported
@@ -95,7 +97,7 @@ fn wrong_files_and_failures_are_comments_too() {
       |       ^
 
     ```
-    ");
+    "#);
     let output = scene
         .treekeeper
         .run(&["plan", "--format", "markdown", "--branch", "absent"]);

@@ -81,36 +81,37 @@ fn the_file_is_readable_and_for_its_owner() {
 fn plan_says_where_it_saved_and_what_for() {
     let scene = Scene::synced(&[("a.zk", FIRST)]);
     let run = |arguments: &[&str], status| scene.both(&scene.treekeeper.run(arguments).expect(status));
-    assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
+    assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @r#"
     Nothing to change: 4 znodes are in sync.
-    Plan for commit <first short> (branch main):
+    Plan for commit <first short> "Edit" (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
-    ");
+    "#);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(run(&["plan", "--out", "plan.json", "--exit-code"], 2), @"
+    assert_snapshot!(run(&["plan", "--out", "plan.json", "--exit-code"], 2), @r#"
     ~ /a
         ~ n = 1 -> 2
     - /a/b
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
-    ");
+    "#);
     scene.treekeeper.run(&["stop"]).expect(0);
-    assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @"
+    assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
     - /a/b
     - /a/c
     - /a/d
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     Saved to plan.json, but `treekeeper apply plan.json` would be blocked now, like a sync.
-    ");
+    "#);
     assert_snapshot!(run(&["plan", "--out", "nowhere/plan.json"], 1), @"
     error: cannot write nowhere/plan.json: No such file or directory (os error 2)
     hint: choose a file in a writable directory: `treekeeper plan --out FILE`
@@ -139,7 +140,7 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
     let scene = planned();
     // What the branch points to meanwhile doesn't matter.
     scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    assert_snapshot!(scene.said(&["apply", "plan.json"]), @"
+    assert_snapshot!(scene.said(&["apply", "plan.json"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -148,8 +149,8 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
     ~ /a/c
     + /a/e
     - /a/b
-    Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction.
-    ");
+    Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction ("Edit").
+    "#);
     assert_eq!(scene.printed(&["get", "/a/c", "password"]).trim(), "\"new\"");
     assert_snapshot!(scene.refusal(&["apply", "plan.json"], 7), @"
     INFO VCS Version: <second>
@@ -254,11 +255,11 @@ fn an_edited_file_and_other_files_are_refused() {
     hint: create a new plan with this release: `treekeeper plan --out newer.json`
     ");
     assert_snapshot!(run("half.json", &text[..100]), @"
-    error[TK1121]: cannot apply half.json: it is not a plan written by `treekeeper plan --out` (line 5, column 38)
+    error[TK1121]: cannot apply half.json: it is not a plan written by `treekeeper plan --out FILE` (line 5, column 38)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(run("other.json", "{\"kind\":\"other\",\"schema\":1}"), @"
-    error[TK1121]: cannot apply other.json: it is not a plan written by `treekeeper plan --out` (its kind is `other`)
+    error[TK1121]: cannot apply other.json: it is not a plan written by `treekeeper plan --out FILE` (its kind is `other`)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(scene.refusal(&["apply", "absent.json"], 1), @"
@@ -281,9 +282,10 @@ fn the_gates_are_those_of_a_sync() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper apply plan.json`
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper apply plan.json --force`
     ");
-    assert_snapshot!(scene.said(&["apply", "plan.json", "--force"]), @"
+    assert_snapshot!(scene.said(&["apply", "plan.json", "--force"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -292,14 +294,15 @@ fn the_gates_are_those_of_a_sync() {
     ~ /a/c
     + /a/e
     - /a/b
-    Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction.
-    ");
+    Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction ("Edit").
+    "#);
     scene.treekeeper.run(&["stop", "--reason", "a fire"]).expect(0);
     scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
     assert_snapshot!(scene.refusal(&["apply", "plan.json"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: a fire
-    hint: lift the stop with `treekeeper resume` and create a new plan, or override it with `treekeeper apply plan.json --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop; then create a new plan
+    hint: to lift the stop by deploying, run `treekeeper apply plan.json --force`
     ");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
     let candidate = scene.session.create_candidate(candidate, b"somebody");
@@ -323,9 +326,10 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: if this is intended, add `--allow-delete 30` to `treekeeper apply plan.json` to allow it once
+    hint: review the deletions in the plan
+    hint: to allow the deletions once, run `treekeeper apply plan.json --allow-delete 30`
     ");
-    assert_snapshot!(scene.said(&["apply", "plan.json", "--allow-delete", "30"]), @"
+    assert_snapshot!(scene.said(&["apply", "plan.json", "--allow-delete", "30"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -341,8 +345,8 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     - /a/c16
     - /a/c17
     and 20 more znodes: -v lists all
-    Synced to <second short>: 0 created, 0 changed, 30 deleted in 1 transaction.
-    ");
+    Synced to <second short>: 0 created, 0 changed, 30 deleted in 1 transaction ("Edit").
+    "#);
 }
 
 #[test]
@@ -357,7 +361,7 @@ fn the_first_sync_can_be_a_saved_plan() {
     let candidate = scene.session.create_candidate(candidate, b"somebody");
     scene.treekeeper.run(&["apply", "plan.json"]).expect(6);
     scene.session.delete(&candidate);
-    assert_snapshot!(scene.said(&["apply", "plan.json"]), @"
+    assert_snapshot!(scene.said(&["apply", "plan.json"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -366,8 +370,8 @@ fn the_first_sync_can_be_a_saved_plan() {
     + /a/b
     + /a/c
     + /a/d
-    Synced to <first short>: 4 created, 0 changed, 0 deleted in 1 transaction.
-    ");
+    Synced to <first short>: 4 created, 0 changed, 0 deleted in 1 transaction ("Edit").
+    "#);
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn allow(scene: &Scene, path: &str, permission: Permissions) {
 #[test]
 fn the_server_accepts_and_nothing_changes() {
     let scene = waiting();
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -52,8 +52,8 @@ fn the_server_accepts_and_nothing_changes() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short> (branch main):
-    ");
+    Plan for commit <second short> "Edit" (branch main):
+    "#);
     assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check"], 0), @"
     ~ /a
         ~ n = 1 -> 2
@@ -77,38 +77,38 @@ fn the_server_accepts_and_nothing_changes() {
     The server would accept it: 1 transaction, 7 operations.
     ");
     scene.said(&["sync"]);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
     Nothing to change: 4 znodes are in sync.
     Nothing to check on the server: a sync would write nothing.
-    Plan for commit <second short> (branch main):
-    ");
+    Plan for commit <second short> "Edit" (branch main):
+    "#);
 }
 
 #[test]
 fn the_first_sync_is_asked_about_too() {
     let scene = Scene::new();
     scene.commit("first", &[("a.zk", FIRST)]);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
     + /a
         + n = 1
     + /a/b
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <first short> (branch main):
-    ");
+    Plan for commit <first short> "Edit" (branch main):
+    "#);
     allow(&scene, "/", Permissions::READ);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @r#"
     + /a
         + n = 1
     + /a/b
     + /a/c
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <first short> (branch main):
+    Plan for commit <first short> "Edit" (branch main):
     note: /a and 2 more new znodes get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
-    ");
+    "#);
     allow(&scene, "/", Permissions::ALL);
 }
 
@@ -116,18 +116,18 @@ fn the_first_sync_is_asked_about_too() {
 fn a_denial_is_reported_with_all_others() {
     let scene = waiting();
     allow(&scene, "/a", Permissions::READ);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
     + /a/d/e
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     note: /a/d and another new znode get the ACL world:anyone:ra; anyone can read them
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
-    ");
+    "#);
     assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check", "--quiet"], 1), @"
     ~ /a
         ~ n = 1 -> 2
@@ -186,7 +186,7 @@ fn own_nodes_are_asked_about() {
 fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     let scene = waiting();
     scene.treekeeper.run(&["stop"]).expect(0);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 5), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 5), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -194,14 +194,15 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
-    ");
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    "#);
     scene.treekeeper.run(&["resume"]).expect(0);
     scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 4), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 4), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -209,18 +210,19 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
-    Plan for commit <second short> (branch main):
+    Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
-    ");
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
+    "#);
 }
 
 #[test]
 fn of_batches_it_is_reported_what_could_be_asked() {
     let scene = waiting();
     scene.configure("[limits]\ntransaction_operations = 5\n");
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @"
+    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -228,8 +230,8 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     - /a/b
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 4 transactions, 6 operations; for 1 more, which depends on an earlier transaction, only the ACLs were checked.
-    Plan for commit <second short> (branch main):
-    ");
+    Plan for commit <second short> "Edit" (branch main):
+    "#);
     allow(
         &scene,
         "/a",

@@ -49,7 +49,7 @@ fn the_whole_story() {
        + /shop
        + /shop/database
        + /shop/preview
-       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction (branch main).
+       Synced to 0f61233e6343: 7 created, 0 changed, 0 deleted in 1 transaction (branch main, "The shop").
        $ treekeeper tree /shop
        /shop : web shop
          workers = 2
@@ -68,7 +68,7 @@ fn the_whole_story() {
        -    percent = 5
        $ git commit -qam 'Four workers, no preview'
        $ treekeeper plan
-       Plan for commit 1831dd205000 (branch main):
+       Plan for commit 1831dd205000 "Four workers, no preview" (branch main):
        ~ /shop
            ~ workers = 2 -> 4
              (1 unchanged)
@@ -76,7 +76,7 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 1 to delete (1 transaction, 104 bytes).
        $ treekeeper sync
        ...
-       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction (branch main).
+       Synced to 1831dd205000: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Four workers, no preview").
        # web-1 is the canary: it deploys first, and then web-2, slowly
 
     4. A slow host blocks the next sync
@@ -84,14 +84,14 @@ fn the_whole_story() {
        $ git commit -qam 'A bigger pool'
        $ treekeeper sync
        ...
-       ERROR Version mismatch detected, can't resync since host web-2 has not converged (HEX -> HEX)
        refused[TK1002]: 1 host has not converged
-       hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+       hint: wait until the hosts report the version (see `treekeeper status`)
+       hint: to continue without these hosts, run `treekeeper sync --force`
        # exit code 4
        # web-2 has caught up
        $ treekeeper sync
        ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "A bigger pool").
        # both hosts follow
 
     5. Drift
@@ -102,17 +102,17 @@ fn the_whole_story() {
        note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync can revert it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
-       Plan for commit ce9c027d9c94 (branch main):
+       Plan for commit ce9c027d9c94 "A bigger pool" (branch main):
        Drift since the last sync:
        ~ /shop
-           ~ workers = 99 -> 4
+           ~ workers: live 99, git 4
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
-       hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; use `treekeeper sync --repair`
+       hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; `treekeeper sync --repair --revision ce9c027d9c94` applies this plan and reverts all drift
        $ treekeeper sync --repair
        ...
-       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "A bigger pool").
 
     6. A rollback
        The bigger pool was a mistake: roll back now, and fix it in git later.
@@ -125,7 +125,7 @@ fn the_whole_story() {
        ~ /shop/database
            ~ pool = 20 -> 10
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 63 bytes).
-       Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction.
+       Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction ("Four workers, no preview").
        The cluster is pinned at 1831dd205000, which blocks a plain sync.
        hint: `treekeeper unpin` lets the next sync deploy the newest commit
        # both hosts follow
@@ -142,7 +142,7 @@ fn the_whole_story() {
        Syncs follow the branch again; `treekeeper plan` shows what the next one does.
        $ treekeeper sync
        ...
-       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
+       Synced to a8bcc9df25be: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Revert "A bigger pool"").
        # both hosts follow
 
     7. A failed deploy
@@ -151,10 +151,10 @@ fn the_whole_story() {
        $ git commit -qam 'No workers'
        $ treekeeper sync
        ...
-       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "No workers").
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
-       ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. `treekeeper resume` would redeploy 741c0bc6c378.
+       ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. Resuming would redeploy 741c0bc6c378.
        state     stopped
        sync      synced
        health    degraded: the hosts were to deploy 741c0bc6c378, which failed on web-1
@@ -162,8 +162,8 @@ fn the_whole_story() {
        next      roll back to a8bcc9df25be:
            `treekeeper rollback a8bcc9df25be --force`
        next      push a fix and deploy it: `treekeeper sync --force`
-       version   None
-       deployed  741c0bc6c378 by MACHINE at TIME
+       version   stopped
+       deployed  741c0bc6c378 "No workers" by MACHINE at TIME
        drift     none
        branch    up to date (fetched 0s ago; --fetch refreshes)
        lock      free
@@ -174,7 +174,7 @@ fn the_whole_story() {
        ...
        $ treekeeper sync --force
        ...
-       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to f078b69d1613: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Revert "No workers"").
        # both hosts deploy the fix
 
     8. A mounted directory
@@ -190,7 +190,7 @@ fn the_whole_story() {
        $ git commit -qam 'Add a stop word'
        $ treekeeper sync
        ...
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Add a stop word").
        # both hosts follow
 
     9. Nothing is lost
@@ -202,7 +202,7 @@ fn the_whole_story() {
        $ treekeeper sync --repair
        ...
        ~ /configs/shop/stopwords.txt
-       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+       Synced to 76f53d901b81: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Add a stop word").
        $ treekeeper restore 12
        ...
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
@@ -214,7 +214,7 @@ fn the_whole_story() {
        $ git commit -qam 'Keep the hotfix'
        $ treekeeper sync
        ...
-       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
+       Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Keep the hotfix").
        $ treekeeper resume --heal
        Self-healing is no longer paused.
        # both hosts follow
@@ -261,6 +261,8 @@ fn the_whole_story() {
        prod: Up to date at eda45e350bd4.
          prod-1  ok           eda45e350bd4  synced       healthy
          prod-2  ok           eda45e350bd4  synced       healthy
+       
+       eda45e350bd4 "Eight workers"
 
     What to try next:
       treekeeper demo --keep              leaves this server and repository running

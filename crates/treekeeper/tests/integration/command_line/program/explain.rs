@@ -76,7 +76,8 @@ fn a_refusal_is_found_by_its_name() {
         $ treekeeper sync
         refused[TK1007]: the plan deletes 80% of /web (40 of 50 znodes); the limit is 30%
           /web: 40 of 50 znodes, 80 %
-        hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 40` to allow it once
+        hint: review the deletions; `--dry-run` shows the whole plan
+        hint: to allow the deletions once, run `treekeeper sync --allow-delete 40`
 
     Fix: review the plan. If the deletions are intended, allow them once with
     `--allow-delete N`, where N is the number of deleted znodes or removed

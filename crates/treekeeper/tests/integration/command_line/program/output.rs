@@ -146,7 +146,8 @@ fn quiet_prints_errors_only() {
     assert_snapshot!(scene.refusal(&["sync", "-q"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_eq!(scene.said(&["-q", "resume"]), "");
     assert_eq!(scene.said(&["-q", "pause"]), "");
@@ -158,7 +159,7 @@ fn quiet_prints_errors_only() {
 fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     let scene = Scene::synced(&[("a.zk", GOOD)]);
     scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.said(&["sync", "-v"]), @"
+    assert_snapshot!(scene.said(&["sync", "-v"]), @r#"
     DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     DEBUG reading the cluster version and treekeeper's state
     DEBUG fetching the commit to deploy; <first short> is deployed
@@ -173,9 +174,10 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
     DEBUG sending 1 change in one atomic transaction
+    DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     let requests = scene.said(&["sync", "-vv"]);
     for request in ["TRACE zookeeper: reading /hosts (", "TRACE git ls-remote ("] {
         assert!(requests.contains(request), "{requests}");
@@ -189,7 +191,7 @@ fn programs_that_collect_logs_get_times() {
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
-    TIME INFO Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     let json = scene
         .treekeeper

@@ -1,5 +1,6 @@
 //! The daemon, its API and its notifications.
 
+mod dashboard;
 pub(super) mod notifications;
 pub(super) mod provider;
 pub(super) mod receiver;

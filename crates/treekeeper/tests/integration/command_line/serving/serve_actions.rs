@@ -74,7 +74,7 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
     push(&desk, 2);
     let refused = ada.run("sync", 5);
     assert!(
-        refused.contains("override it with `treekeeper sync --force --server URL`"),
+        refused.contains("run `treekeeper sync --force --server URL`"),
         "{refused}"
     );
     let refused = ada.json("sync", 5);
@@ -162,6 +162,8 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
     assert_eq!(desk.session.json("/app")["n"], 7);
     assert!(ada.run("restore 99", 1).contains("there is no backup 99"));
     assert!(ada.run("hosts drain web-9", 1).contains("is not on the roster"));
+    // The subjects of commits come from the local mirror.
+    desk.treekeeper.run(&["plan"]).expect(0);
     for line in [
         "history",
         "history show 2",
@@ -271,7 +273,7 @@ fn a_leader_that_wakes_up_leaves_the_outcome_of_its_successor() {
         let status = at_leader
             .treekeeper
             .run(&["status", "--server", &at_leader.server]);
-        status.stdout.contains("\nstate     standby")
+        status.stdout.contains("This replica is on standby")
     });
     assert_eq!([state(&at_leader), state(&ada)], ["succeeded"; 2]);
 }

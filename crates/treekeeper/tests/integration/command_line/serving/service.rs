@@ -1,9 +1,9 @@
 //! `serve` under a service manager: what it reports, how it reads its configuration again, and how it is replaced.
 
 use std::os::unix::net::UnixDatagram;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use treekeeper_testkit::waiting::wait;
+use treekeeper_testkit::waiting::{WAIT_MAX, wait};
 
 use crate::support::commands::scene::Scene;
 use crate::support::foreground::Foreground;
@@ -15,7 +15,9 @@ const SERVE: [&str; 5] = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
 fn reported(socket: &UnixDatagram, last: &str) -> Vec<String> {
     let mut lines = Vec::new();
     let mut bytes = [0; 4096];
+    let began = Instant::now();
     while lines.iter().all(|line| line != last) {
+        assert!(began.elapsed() < WAIT_MAX, "{lines:?}");
         let length = socket
             .recv(&mut bytes)
             .unwrap_or_else(|error| panic!("{error} after {lines:?}"));
@@ -37,7 +39,7 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
         .with(&["--config", &config.display().to_string()])
         .with_environment("NOTIFY_SOCKET", &path.display().to_string());
     let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
-    let state = format!("STATUS=At version {} (no hosts online).", &commit[..12]);
+    let state = format!("STATUS=At version {}.", &commit[..12]);
     let lines = reported(&socket, &state);
     let place = |words: &str| lines.iter().position(|line| line.starts_with(words));
     assert!(place("READY=1").unwrap() < place(&state).unwrap(), "{lines:?}");

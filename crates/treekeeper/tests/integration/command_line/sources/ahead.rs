@@ -19,8 +19,8 @@ fn status_says_how_far_the_branch_is_ahead() {
     scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
     scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(branch(&[]), @"branch    up to date");
-    assert_snapshot!(branch(&["--fetch"]), @"branch    2 commits ahead, at <third short>");
-    assert_snapshot!(branch(&[]), @"branch    2 commits ahead, at <third short>");
+    assert_snapshot!(branch(&["--fetch"]), @r#"branch    2 commits ahead, at <third short> "Edit""#);
+    assert_snapshot!(branch(&[]), @r#"branch    2 commits ahead, at <third short> "Edit""#);
     scene.treekeeper.run(&["status", "--exit-code"]).expect(2);
     scene.treekeeper.run(&["sync"]).expect(0);
     scene.treekeeper.run(&["status", "--exit-code"]).expect(0);

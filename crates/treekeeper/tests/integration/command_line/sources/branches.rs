@@ -32,11 +32,15 @@ fn a_clone_follows_the_recorded_branch_whatever_is_checked_out() {
     commit(&scene, "reviewed");
     scene.repository.git(&["checkout", "-b", "experiment"]);
     commit(&scene, "unfinished");
-    assert!(scene.said(&["plan"]).contains("<reviewed short> (branch main)"));
+    assert!(
+        scene
+            .said(&["plan"])
+            .contains("<reviewed short> \"Edit\" (branch main)")
+    );
 
     // Another machine has only the cluster's record.
     scene.treekeeper = Treekeeper::new(&scene.connect, scene.repository.path());
-    assert!(scene.said(&["sync"]).contains("(branch main)"));
+    assert!(scene.said(&["sync"]).contains("(branch main,"));
     assert!(runs(&scene, "reviewed"));
 
     scene.said(&["sync", "--branch", "experiment"]);
@@ -111,7 +115,7 @@ fn a_renamed_branch_is_followed_only_with_the_deployed_commit() {
         .git(&["-C", "../host.git", "branch", "--move", "trunk"]);
     commit(&scene, "second");
     scene.repository.git(&["push", "origin", "main:trunk"]);
-    assert!(scene.said(&["sync"]).contains("(branch trunk)"));
+    assert!(scene.said(&["sync"]).contains("(branch trunk,"));
 
     scene
         .repository

@@ -86,8 +86,8 @@ fn who_lacks_the_deployed_commit_fetches_it() {
         @"cat-file fetch for-each-ref ls-remote ls-tree"
     );
     assert_snapshot!(git_of(&scene, &other, &["sync"]), @"ls-remote");
-    assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&other.run(&["plan"]).expect(0)), @r#"
     Nothing to change: 1 znode is in sync.
-    Plan for commit <second short> (branch main):
-    ");
+    Plan for commit <second short> "Edit" (branch main):
+    "#);
 }

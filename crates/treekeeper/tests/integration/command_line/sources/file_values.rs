@@ -44,7 +44,7 @@ fn a_value_is_the_file_that_it_names() {
     file    solr/schema.xml:1
     over    shop.zk:2
     commit  <second>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
@@ -52,7 +52,7 @@ fn a_value_is_the_file_that_it_names() {
     /shop  max rows = 10
     file    shop.zk:3
     commit  <first>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <first> by MACHINE at TIME
     live    matches the files
     ");

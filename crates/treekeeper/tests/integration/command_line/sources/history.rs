@@ -113,37 +113,40 @@ fn a_history_that_was_rewritten() {
     scene.treekeeper.run(&["sync"]).expect(0);
     scene.repository.point_at(first.trim());
     scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @r"
+    assert_snapshot!(scene.refusal(&["sync"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @r"
+    assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --force --allow-rewind`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <third short> (branch main):
+    Plan for commit <third short> "Edit" (branch main):
     note: 1 znode would be backed up first, because the data is not in git
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
-    ");
-    assert_snapshot!(scene.said(&["sync", "--allow-rewind"]), @"
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
+    "#);
+    assert_snapshot!(scene.said(&["sync", "--allow-rewind"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     ~ /a
-    Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <third short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -163,7 +166,8 @@ fn a_deployed_commit_that_is_gone_from_the_repository() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: the deployed commit <second short> is not in the repository: history was rewritten
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind --tree-directory HOME/fresh`
+    hint: check the branch; `treekeeper history --tree-directory HOME/fresh` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind --tree-directory HOME/fresh`
     ");
 }
 
@@ -178,23 +182,25 @@ fn an_older_commit() {
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind --revision <first>`
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --revision <first> --allow-rewind`
     ");
     scene.repository.point_at(&first);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @r"
+    assert_snapshot!(scene.refusal(&["sync"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
     ");
-    assert_snapshot!(scene.said(&["sync", "--revision", &first, "--allow-rewind"]), @"
+    assert_snapshot!(scene.said(&["sync", "--revision", &first, "--allow-rewind"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    Synced to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
-    ");
+    Synced to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
+    "#);
     assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
 }
 
@@ -220,23 +226,25 @@ fn another_repository() {
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
+    hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: to take over the cluster, run `treekeeper sync --adopt --url OTHER --allow-rewind`
+    hint: use the repository and the settings of the earlier syncs
+    hint: to take over the cluster, run `treekeeper sync --force --allow-rewind --adopt --url OTHER`
     ");
-    assert_snapshot!(said(&["sync", "--adopt"], 0), @"
+    assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     ~ /a
-    Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.text("/a"), r#"{"n":5}"#);
 }
 
@@ -248,16 +256,17 @@ fn another_lock_style() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
+    hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --lock kazoo`
     ");
-    assert_snapshot!(scene.said(&["sync", "--lock", "kazoo", "--adopt"]), @"
+    assert_snapshot!(scene.said(&["sync", "--lock", "kazoo", "--adopt"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert!(scene.session.exists("/hosts-lock"));
 }
 
@@ -272,7 +281,8 @@ fn deletes_over_the_budget() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
-    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <gone>
@@ -280,7 +290,8 @@ fn deletes_over_the_budget() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
-    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to allow the deletions once, run `treekeeper sync --force --allow-delete 22`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>
@@ -288,9 +299,10 @@ fn deletes_over_the_budget() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
-    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 22` to allow it once
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
     ");
-    assert_snapshot!(scene.said(&["sync", "--allow-delete", "22"]), @"
+    assert_snapshot!(scene.said(&["sync", "--allow-delete", "22"]), @r#"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -306,8 +318,8 @@ fn deletes_over_the_budget() {
     - /a/c55
     - /a/c56
     and 12 more znodes: -v lists all
-    Synced to <gone short>: 0 created, 0 changed, 22 deleted in 1 transaction (branch main).
-    ");
+    Synced to <gone short>: 0 created, 0 changed, 22 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -326,15 +338,15 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     let scene = Scene::synced(&[("a.zk", &tree(30)), ("b.zk", "/b\n")]);
     scene.commit("emptied", &[("a.zk", "# nothing\n"), ("b.zk", "/b\n")]);
     let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <emptied>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing b.zk
-    note: /a is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
-    Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    note: /a is no longer in the files, but is kept; `treekeeper plan --prune-roots` shows how to delete it
+    Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze_tree(), before);
     assert_snapshot!(scene.refusal(&["sync", "--repair", "--prune-roots"], 3), @"
     INFO VCS Version: <emptied>
@@ -342,6 +354,7 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     INFO Importing a.zk
     INFO Importing b.zk
     refused[TK1007]: the plan deletes 100% of /a (31 of 31 znodes); the limit is 30%
-    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 31` to allow it once
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to allow the deletions once, run `treekeeper sync --repair --prune-roots --allow-delete 31`
     ");
 }

@@ -108,7 +108,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     assert_snapshot!(drift.lines().map(without_times).collect::<String>(), @r#"
     Drift since the last sync:
     ~ /configs/shop/params.json
-        ~ string_value = '{"b":1,"a":2}' -> '{ "b": 1,\n  "a": 2 }\n'
+        ~ string_value: live '{"b":1,"a":2}', git '{ "b": 1,\n  "a": 2 }\n'
     ~ /configs/shop/schema.xml
         ~ text: 1 of 5 lines changed
               1  <schema name="shop" version="1.6">
@@ -134,7 +134,7 @@ fn blame_names_the_file() {
     /configs/shop/schema.xml
     file    solr/shop/schema.xml:1
     commit  <first>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <first> by MACHINE at TIME
     live    matches the files
     ");
@@ -170,9 +170,10 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     INFO Importing solr/shop
-    refused[TK1015]: /configs/shop was never synced by treekeeper, and contains 1 znode that no tree file defines
+    refused[TK1015]: /configs/shop was never synced by treekeeper, and contains 1 znode that is not in git
       /configs/shop/stale.txt
-    hint: define the znodes to keep in a tree file, or list them in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /configs/shop`
+    hint: add the znodes to keep to git, or list them in `protect` of [delete]
+    hint: to delete the data that is not in git, run `treekeeper sync --take-over /configs/shop`
     ");
     scene
         .treekeeper
@@ -182,15 +183,15 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     // Given up, it stays until that is asked for, and what is beside it always.
     scene.session.create("/configs/other", b"");
     scene.commit("without", &[("a.zk", "/a\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <without>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    note: /configs/shop is no longer in the files, but is kept; `treekeeper sync --repair --prune-roots` deletes it
-    Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    note: /configs/shop is no longer in the files, but is kept; `treekeeper plan --prune-roots` shows how to delete it
+    Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     scene
         .treekeeper
         .run(&["sync", "--repair", "--prune-roots"])
@@ -211,6 +212,7 @@ fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this one would read no configured mounts
+    hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
 }
@@ -353,10 +355,7 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
     assert_eq!(data(&scene, "/config/application/hosts[1]"), "b");
     commit("second", "server:\n  port: 9090\n");
     assert_snapshot!(scene.printed(&["plan"]), @"
-    ~ /config/application/server/port
-        ~ text: 1 line changed
-            - 1  8080
-            + 1  9090
+    ~ /config/application/server/port: 8080 -> 9090
     - /config/application/hosts[0]
     - /config/application/hosts[1]
     - /config/application/server/ratio
@@ -367,7 +366,7 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
     /config/application/server/port
     file    spring/application.yaml:2
     commit  <second>  TIME  Ada <ada@example.com>
-            a tree of REPOSITORY
+            Edit
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");

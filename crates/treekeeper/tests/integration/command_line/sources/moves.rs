@@ -123,10 +123,10 @@ fn a_rollback_without_changes_names_the_last_real_change() {
         scene.said(&["sync"]);
     }
 
-    assert_snapshot!(scene.said(&["rollback", "1", "--dry-run"]), @"
-    Plan for a rollback to <Add notes short> (Add notes):
+    assert_snapshot!(scene.said(&["rollback", "1", "--dry-run"]), @r#"
+    Plan for a rollback to <Add notes short> "Add notes":
     warning: a rollback to <Add notes short> changes no znode; `treekeeper rollback <good short>` undoes the last change, which <broken short> made
-    ");
+    "#);
     assert!(
         scene
             .said(&["rollback", "1"])

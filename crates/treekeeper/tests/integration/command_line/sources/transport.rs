@@ -38,18 +38,18 @@ fn a_local_path_and_a_bare_clone_of_it() {
     assert_snapshot!(scene.said(&["sync", "--url", bare.to_str().unwrap()]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff --url HOME/bare.git` or `treekeeper sync --repair --url HOME/bare.git`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` does that, and `--repair` reverts drift.
     ");
     assert_snapshot!(scene.said(&["sync", "--url", "bare.git"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff --url bare.git` or `treekeeper sync --repair --url bare.git`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` does that, and `--repair` reverts drift.
     ");
     let url = format!("file://{}", bare.display());
     assert_snapshot!(scene.said(&["sync", "--url", &url]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff --url file://HOME/bare.git` or `treekeeper sync --repair --url file://HOME/bare.git`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` does that, and `--repair` reverts drift.
     ");
 }
 
@@ -62,14 +62,14 @@ fn ssh_by_git_ssh_command() {
     scene.commit("first", &[("a.zk", GOOD)]);
     let url = format!("ssh://git@git.example.com{}", scene.repository.path().display());
     let output = treekeeper.run(&["sync", "--url", &url]).expect(0);
-    assert_snapshot!(scene.words(&output.stderr), @"
+    assert_snapshot!(scene.words(&output.stderr), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     + /a
-    Synced to <first short>: 1 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 1 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     let log = ssh_log(&treekeeper);
     assert!(
         log.contains("git@git.example.com") && log.contains("git-upload-pack"),

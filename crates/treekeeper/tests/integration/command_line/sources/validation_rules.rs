@@ -248,11 +248,11 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
     );
     assert_eq!(scene.session.text("/configs/a.xml"), "<config><unclosed");
     scene.commit("second", &files("a: 1\na: 2"));
-    assert_snapshot!(scene.said(&["plan"]), @"
-    Plan for commit <second short> (branch main):
+    assert_snapshot!(scene.said(&["plan"]), @r#"
+    Plan for commit <second short> "Edit" (branch main):
     warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
     warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
-    ");
+    "#);
 }
 
 #[test]

@@ -165,7 +165,7 @@ fn sync_respects_the_gates_of_its_stage() {
     fleet.run(&format!("approve prod {first}")).expect(3);
     fleet.run("sync --wait --cluster dev-1").expect(0);
     refuse_all();
-    assert_snapshot!(named(&fleet.run("fleet").expect(0).stdout, &[&first]), @"
+    assert_snapshot!(named(&fleet.run("fleet").expect(0).stdout, &[&first]), @r#"
     dev: Up to date at A.
       dev-1   ok           A  synced       healthy
 
@@ -174,7 +174,9 @@ fn sync_respects_the_gates_of_its_stage() {
         A is next, but stage prod requires an approval
       prod-2  waiting      -             out-of-sync  unknown
         A is next, but stage prod requires an approval
-    ");
+
+    A "Edit"
+    "#);
 
     let second = fleet.push(2);
     fleet.run("sync --wait --cluster dev-1").expect(0);

@@ -331,7 +331,7 @@ fn a_daemon_reads_the_stops_again_when_a_cluster_returns() {
     };
     wait("the outage", || shows("dev-2", "cannot reach"));
     wait("the other cluster", || {
-        fleet.version("prod-1") == missed.due && shows("prod-1", "in-sync")
+        fleet.version("prod-1") == missed.due && shows("prod-1", "state     ok")
     });
     // No event reports a write to a znode that the daemon may not read.
     let write_only = [Acl::anyone(Permissions::WRITE | Permissions::ADMIN)];

@@ -17,9 +17,10 @@ fn a_first_sync_takes_nothing_from_others() {
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    refused[TK1015]: /kafka was never synced by treekeeper, and contains 1 znode that no tree file defines
+    refused[TK1015]: /kafka was never synced by treekeeper, and contains 1 znode that is not in git
       /kafka/brokers
-    hint: define the znodes to keep in a tree file, or list them in `protect` of [delete]; to delete the rest: `treekeeper sync --take-over /kafka`
+    hint: add the znodes to keep to git, or list them in `protect` of [delete]
+    hint: to delete the data that is not in git, run `treekeeper sync --take-over /kafka`
     ");
     assert_snapshot!(scene.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
     scene.treekeeper.run(&["sync", "--take-over", "/kafka"]).expect(0);
@@ -50,7 +51,8 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
     refused[TK1007]: the plan deletes 91% of /small (28 of 31 znodes); the limit is 30%
       /small: 28 of 31 znodes (91%)
       /big: 1 of 301 znodes (1%)
-    hint: review the plan (the same command with `--dry-run`), then add `--allow-delete 29` to allow it once
+    hint: review the deletions; `--dry-run` shows the whole plan
+    hint: to allow the deletions once, run `treekeeper sync --allow-delete 29`
     ");
     scene.treekeeper.run(&["sync", "--allow-delete", "29"]).expect(0);
 }
@@ -66,7 +68,7 @@ fn pruning_spares_what_applications_use() {
     ]);
     scene.session.create_ephemeral("/kafka/broker", b"");
     scene.commit("rest", &[("a.zk", "/a\n")]);
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -74,8 +76,8 @@ fn pruning_spares_what_applications_use() {
     - /jobs
     - /jobs/one
     note: /kafka is no longer in the files, but is kept: an application has ephemeral znodes there
-    Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main).
-    ");
+    Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.children("/kafka"), ["broker", "topics"]);
     assert!(scene.session.try_get("/jobs").is_none());
     scene.configure("[delete]\nprotect = ['/kafka/**']\n");
@@ -103,7 +105,7 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
     scene.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -112,8 +114,8 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     note: /a/private is kept: it is protected, and no tree file defined it
     note: /a/secret is kept: it is protected, and no tree file defined it
     note: /vault is no longer in the files, but is kept: its ACL does not allow reading it
-    Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     let refused = scene.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
     assert_snapshot!(scene.both(&refused), @"
     error[TK1104]: ZooKeeper denies reading /a/private

@@ -13,19 +13,19 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     let before = scene.freeze_tree();
     scene.commit("second", &[("a.zk", TREE), ("readme", "new")]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze_tree(), before);
     let all = scene.freeze();
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     assert_eq!(
         scene.freeze(),
@@ -38,12 +38,12 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
 fn a_repair_of_an_equal_tree_writes_nothing() {
     let scene = Scene::synced(&[("a.zk", TREE)]);
     let before = scene.freeze();
-    assert_snapshot!(scene.said(&["sync", "--repair"]), @"
+    assert_snapshot!(scene.said(&["sync", "--repair"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted (branch main).
-    ");
+    Synced to <first short>: 0 created, 0 changed, 0 deleted (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze(), before);
 }
 
@@ -70,7 +70,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     INFO Importing a.zk (dry run, no action taken)
     ");
     let plan = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.both(&plan), @"
+    assert_snapshot!(scene.both(&plan), @r#"
     + /a
         + far => /b n
         + link -> /b
@@ -81,8 +81,8 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     + /b
         + n = 3
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <first short> (branch main):
-    ");
+    Plan for commit <first short> "Edit" (branch main):
+    "#);
     assert_eq!(scene.freeze(), before);
 }
 
@@ -108,13 +108,13 @@ fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
     scene.commit("first", &[("a.zk", text)]);
     let before = scene.freeze_tree();
     assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: 127
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze_tree(), before);
     assert_eq!(
         scene.session.json("/hosts")["version"],
@@ -130,7 +130,7 @@ fn properties_of_hosts_and_hosts_themselves_stay() {
         .create("/hosts", br#"{"owner":"jim","version":false}"#);
     scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
     let id = scene.commit("first", &[("a.zk", TREE)]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
@@ -138,8 +138,8 @@ fn properties_of_hosts_and_hosts_themselves_stay() {
     + /a
     + /a/c
     + /b
-    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(
         scene.session.json("/hosts"),
         serde_json::json!({"owner": "jim", "version": id})
@@ -176,7 +176,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     = /a/direct is kept: it is ephemeral (session 0xSESSION)
     Plan: 0 to create, 0 to change, 3 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -188,8 +188,8 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     note: /a/b is kept: it contains ephemeral znodes
     note: /a/b/c/alive is kept: it is ephemeral (session 0xSESSION)
     note: /a/direct is kept: it is ephemeral (session 0xSESSION)
-    Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(kept(&scene), before);
     assert_eq!(scene.session.children("/a/b"), ["c"]);
 }
@@ -204,14 +204,14 @@ fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
     scene.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(scene.freeze_tree(), before);
     scene.commit("third", &[("a.zk", "/role-locks\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     note: /role-locks/web is kept: agents are queued for it
-    Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze_tree(), before);
 }
 
@@ -226,34 +226,34 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     ? /d is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
     Nothing to change: 1 znode is in sync.
     ");
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    note: /b, /d are no longer in the files, but are kept; `treekeeper sync --repair --prune-roots` deletes them
-    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    note: /b, /d are no longer in the files, but are kept; `treekeeper plan --prune-roots` shows how to delete them
+    Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.freeze_tree(), before);
-    assert_snapshot!(scene.printed(&["status"]), @"
-    At version <second short> (no hosts online).
-    state     in-sync
+    assert_snapshot!(scene.printed(&["status"]), @r#"
+    At version <second short>.
+    state     ok
     sync      synced
     health    healthy
     version   <second>
-    deployed  <second short> by MACHINE at TIME
+    deployed  <second short> "Edit" by MACHINE at TIME
     orphans   /b /d
     drift     none
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
-    ");
+    "#);
     scene.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);
     assert_snapshot!(scene.printed(&["plan", "--prune-roots"]), @"
     - /b
     - /b/c
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -262,8 +262,8 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     Saved 2 znodes in backup 3; `treekeeper restore 3` restores the data.
     - /b
     - /b/c
-    Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main).
-    ");
+    Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(
         scene.session.children("/"),
         ["ZktoolsLocks", "a", "d", "foreign", "hosts", "treekeeper"]
@@ -276,7 +276,7 @@ fn a_version_of_false_syncs_without_convergence() {
     scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
     scene.commit("second", &[("a.zk", "/a\n/b\n")]);
     scene.session.set("/hosts", br#"{"version":false}"#);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
@@ -284,8 +284,8 @@ fn a_version_of_false_syncs_without_convergence() {
     ~ /a
     ~ /b
     - /a/c
-    Synced to <second short>: 0 created, 2 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 2 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -299,25 +299,25 @@ fn drift_stays_until_it_is_repaired() {
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     assert_eq!(scene.freeze(), drifted);
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @r#"
     Drift since the last sync:
     ~ /a
         + far => /b n
         + link -> /b
-        ~ n = 7 -> 1
+        ~ n: live 7, git 1
         + name = 'x'
     + /a/c
         + n = 2
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
-    Plan for commit <first short> (branch main):
+    Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    hint: the cluster is already at <first short>, so a plain sync changes nothing; use `treekeeper sync --repair`
-    ");
-    assert_snapshot!(scene.said(&["sync", "--repair"]), @"
+    hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
+    "#);
+    assert_snapshot!(scene.said(&["sync", "--repair"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
@@ -325,8 +325,8 @@ fn drift_stays_until_it_is_repaired() {
     ~ /a
     + /a/c
     - /a/extra
-    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     let data = |frozen: crate::support::commands::scene::Frozen| -> Vec<_> {
         frozen
             .into_iter()
@@ -358,7 +358,7 @@ fn bystanders_keep_their_counters() {
     };
     let before = state(&scene.session);
     scene.commit("first", &[("a.zkx", "/a\n  n = 1\n  /new\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -366,17 +366,17 @@ fn bystanders_keep_their_counters() {
     Saved 1 znode in backup 1; `treekeeper restore 1` restores the data.
     ~ /a
     + /a/new
-    Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     scene.commit("second", &[("a.zkx", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zkx
     ~ /a
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(state(&scene.session), before);
     assert!(
         scene.session.exists("/a/new"),

@@ -21,6 +21,7 @@ fn another_path_of_the_same_repository() {
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read the files in production, but this one would read the files in staging
+    hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --path staging`
     ");
     scene.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
@@ -28,19 +29,19 @@ fn another_path_of_the_same_repository() {
     assert_snapshot!(scene.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; use `treekeeper diff --path ./production/` or `treekeeper sync --repair --path ./production/`.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` does that, and `--repair` reverts drift.
     ");
     // What was deployed is compared, not what the commit would mean here.
     assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
-    assert_snapshot!(scene.said(&["sync", "--path", "staging", "--adopt"]), @"
+    assert_snapshot!(scene.said(&["sync", "--path", "staging", "--adopt"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
     Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
     ~ /app
     - /app/keep
-    Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction (branch main).
-    ");
+    Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.text("/app"), r#"{"db":"staging"}"#);
     scene.refusal(&["sync", "--path", "production"], 3);
 }
@@ -59,19 +60,19 @@ fn a_version_that_was_never_deployed() {
     scene.treekeeper.run(&["resume", &next, "--force"]).expect(0);
     assert_eq!(scene.session.json("/hosts")["version"], next);
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
     INFO Importing a.zk
     ~ /a
     warning: the version had been changed manually since the last sync
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
     assert_snapshot!(scene.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
-    Already at <next short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair`.
+    Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
 }
 

@@ -25,16 +25,16 @@ fn what_the_configuration_protects_is_not_deleted() {
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
     hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
     - /roles/web
     - /tmp/x
     ! /roles/web cannot be deleted: it is protected by /roles/* in [delete] of the machine configuration
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes). It cannot be applied.
-    Plan for commit <less short> (branch main):
+    Plan for commit <less short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
     hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
-    ");
+    "#);
     let dry = scene.treekeeper.run(&["sync", "--dry-run", "--force"]).expect(3);
     assert!(
         dry.stdout.contains("! /roles/web cannot be deleted"),
@@ -188,15 +188,15 @@ fn protected_znodes_of_an_application_hold_up_no_sync() {
         scene.session.create(&format!("/a/queue/job{number}"), b"theirs");
     }
     scene.commit("next", &[("a.zk", "/a\n  x = 2\n  /queue\n"), settings]);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_snapshot!(scene.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
     note: 5 znodes are kept, such as /a/queue/job0: they are protected, and no tree file defined them
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
     assert_eq!(scene.session.children("/a/queue").len(), 5);
     scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
     // A repair compares with the deployed commit itself.

@@ -85,36 +85,40 @@ fn all_stop() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force --allow-rewind --adopt`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --repair --force --allow-rewind --adopt`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <next short> (branch main):
+    Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped since TIME, by a host or by hand
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
-    ");
-    assert_snapshot!(scene.said(&["sync", "--force"]), @"
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    "#);
+    assert_snapshot!(scene.said(&["sync", "--force"]), @r#"
     CRITICAL ALL STOP, cluster version is None
     INFO VCS Version: <next>
     INFO ZK Version: None
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     ~ /a
-    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
-    ");
+    Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    "#);
 }
 
 #[test]
@@ -138,7 +142,8 @@ fn a_stop_with_a_reason_shows_it() {
     assert_snapshot!(scene.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
 }
 
@@ -216,8 +221,9 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
     assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 4), @"
     INFO VCS Version: <next>
@@ -226,21 +232,23 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host gamma has not converged (7 -> <first>)
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @"
+    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <next short> (branch main):
+    Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host alpha has not converged (no version -> <first>)
       - [TK1002] host gamma has not converged (7 -> <first>)
       - [TK1002] host zeta has not converged (old -> <first>)
-    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents, or add `--force` to `treekeeper sync`
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
-    ");
+    hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: to continue without these hosts, run `treekeeper sync --force`
+    "#);
     scene.treekeeper.run(&["sync", "--force"]).expect(0);
 }
 
@@ -295,8 +303,9 @@ fn several_refusals_at_once() {
     ERROR Version mismatch detected, can't resync since host lame has not converged (old -> <next>)
     refused[TK1002]: 1 host has not converged
     refused[TK1003]: <first short> is older than the deployed commit <next short>
-    hint: wait until the hosts report the version (see `treekeeper status`), or add `--force` to `treekeeper sync`
-    hint: if the history was rewritten on purpose, run `treekeeper sync --allow-rewind`
+    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to continue without these hosts and drop the deployed commits that this one lacks, run `treekeeper sync --force --allow-rewind`
     ");
 }
 
@@ -394,7 +403,7 @@ fn pruning_at_an_equal_version_says_why_nothing_went() {
     assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
-    Already at <less short> (branch main). The live tree was not compared; use `treekeeper diff` or `treekeeper sync --repair --prune-roots`.
+    Already at <less short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     hint: this commit is already deployed, so nothing was pruned: add `--repair`
     ");
     scene.said(&["sync", "--prune-roots", "--repair"]);

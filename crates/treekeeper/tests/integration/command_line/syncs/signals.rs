@@ -186,11 +186,11 @@ fn a_transaction_in_flight_is_finished() {
         "warning: the plan was applied, but could not be verified: interrupted\n",
         "",
     );
-    assert_snapshot!(said, @"
+    assert_snapshot!(said, @r#"
     + /a
-    Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction (branch main).
+    Synced to ID: 1 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     SIGTERM arrived after the operation had finished; nothing is left for the next sync.
-    ");
+    "#);
 }
 
 #[test]

@@ -51,19 +51,19 @@ fn a_unchanged_tree_does_not_move_the_version() {
     let noted = scene.freeze();
     assert_eq!(lines(&scene.said(&["sync"])), lines(said));
     assert_eq!(scene.freeze(), noted, "what is noted is not noted again");
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(scene.printed(&["status"]), @r#"
     Converging: 0 of 1 hosts at <first short>.
     state     converging
     sync      synced
     health    progressing: hosts have not converged
     version   <first>
-    deployed  <first short> by MACHINE at TIME
+    deployed  <first short> "Edit" by MACHINE at TIME
     seen      <readme short>, which has the same tree
     drift     none
     branch    1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web  older  behind
-    ");
+    "#);
     let reported: Value =
         serde_json::from_str(&scene.treekeeper.stdout(&["history", "--json"])).expect("JSON");
     assert_eq!(
@@ -74,7 +74,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     let plan = scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(0));
     assert_snapshot!(plan, @r#"
     Nothing to change: 1 znode is in sync.
-    Plan for commit <readme short> (branch main):
+    Plan for commit <readme short> "Edit" (branch main):
     <readme short> has the same tree as the deployed commit <first short>, so the version is unchanged (bump = "tree").
     "#);
     let json: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");

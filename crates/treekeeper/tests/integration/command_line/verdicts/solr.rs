@@ -15,11 +15,11 @@ fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {
     assert!(shop.said("plan --format markdown", 0).contains("reload"));
     assert!(shop.said("plan --json", 0).contains(r#""collections":["shop"]"#));
     assert_eq!(shop.node().requests, [""; 0]);
-    assert_snapshot!(shop.said("sync", 0), @"
+    assert_snapshot!(shop.said("sync", 0), @r#"
     ~ /configs/shop/solrconfig.xml
-    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+    Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Reloaded the collection shop.
-    ");
+    "#);
     assert_eq!(
         shop.node().loaded,
         [("shop".to_owned(), "<two/>".to_owned())].into()
@@ -57,13 +57,13 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
         let shop = Shop::new("");
         shop.node().is_slow = is_slow;
         let bad = shop.commit("bad", BAD);
-        insta::allow_duplicates! { assert_snapshot!(shop.said("sync", 9), @"
+        insta::allow_duplicates! { assert_snapshot!(shop.said("sync", 9), @r#"
         ~ /configs/shop/solrconfig.xml
-        Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main).
+        Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.
         Reloaded the collection shop.
         error[TK1027]: <bad short> failed and was rolled back to <first short>: Solr refused to reload shop: Error loading class 'solr.SerchHandler'
-        ") }
+        "#) }
         assert_eq!(
             (shop.version(), shop.verdict(&bad)),
             (shop.first.as_str().into(), "failed".into())

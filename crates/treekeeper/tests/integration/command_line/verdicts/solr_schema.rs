@@ -162,7 +162,7 @@ fn the_daemon_asks_once_and_an_admin_overrides() {
 
     let page = send("GET /plan", "");
     assert!(
-        page.contains("allow_reindex=shop\">Allow reindex") && page.contains("shop holds this field"),
+        page.contains(">Allow reindex") && page.contains("shop holds this field"),
         "{page}"
     );
     let form = format!("commit={next}&allow_reindex=shop");

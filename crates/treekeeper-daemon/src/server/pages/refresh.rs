@@ -1,0 +1,23 @@
+//! The Refresh button, which triggers a fetch as a webhook does.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::response::Redirect;
+
+use super::PARTS;
+use crate::server::RequestContext;
+use crate::server::form::{field, fields};
+
+/// Triggers a fetch, and returns to the part of the dashboard that the form names.
+pub(crate) async fn submit(Extension(site): Extension<Arc<RequestContext>>, body: String) -> Redirect {
+    site.fleet.hook();
+
+    let fields = fields(&body);
+    let mut parts = PARTS.into_iter().map(|(address, _)| address).chain(["/fleet"]);
+    Redirect::to(
+        parts
+            .find(|part| field(&fields, "part") == Some(*part))
+            .unwrap_or("/"),
+    )
+}

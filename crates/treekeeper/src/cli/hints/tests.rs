@@ -1,0 +1,109 @@
+//! Every command in a message is checked against the definitions of the command line.
+
+use std::fs;
+use std::path::Path;
+
+use clap::Parser;
+use clap::error::ErrorKind;
+use treekeeper_core::action::Overrides;
+use treekeeper_core::model::OnDrift;
+use treekeeper_core::report::remedies::{Command, SyncCommand};
+
+use super::*;
+use crate::cli::arguments::Arguments;
+
+/// Returns why a command line is rejected, after a reader's options were added.
+fn fault(line: &str) -> Option<String> {
+    let mut reader = Invocation::of_cluster("prod");
+    reader.add(Scope::Server, "--server", Some("http://localhost"));
+    reader.add(Scope::Machine, "--config", Some("file"));
+    reader.add(Scope::Repository, "--branch", Some("main"));
+    let error = Arguments::try_parse_from(reader.command(line).split_whitespace()).err()?;
+    (error.kind() != ErrorKind::DisplayHelp).then(|| format!("{line}: {error}"))
+}
+
+/// Collects the commands in the string literals of the sources below `path`.
+fn collect(path: &Path, commands: &mut Vec<String>) {
+    if path.file_stem().is_some_and(|name| name == "tests") {
+        return;
+    }
+    if path.is_dir() {
+        for entry in fs::read_dir(path).unwrap() {
+            collect(&entry.unwrap().path(), commands);
+        }
+    } else if path.extension().is_some_and(|extension| extension == "rs") {
+        let source = fs::read_to_string(path).unwrap();
+        let lines = source
+            .lines()
+            .take_while(|line| *line != "mod tests {")
+            .map(str::trim);
+        let code = Vec::from_iter(lines.filter(|line| !line.starts_with("//")))
+            .join("\n")
+            .replace("\\\n", "");
+        let spans = code
+            .split('`')
+            .filter(|span| span.starts_with("treekeeper ") && !span.contains(['\n', '"']));
+        commands.extend(spans.map(str::to_owned));
+    }
+}
+
+/// Fills in the placeholders of a format string; `None` if the command's name is one.
+fn filled(command: &str) -> Option<String> {
+    // `help commands` is answered before clap.
+    if command.starts_with("treekeeper {") || command == "treekeeper help commands" {
+        return None;
+    }
+    let words = command.split(' ').map(|word| match word.split_once('{') {
+        _ if word == "{scope}" => "",
+        Some(("", _)) => "1",
+        Some((before, _)) => before,
+        None => word,
+    });
+    Some(Vec::from_iter(words).join(" "))
+}
+
+#[test]
+fn the_commands_in_messages_parse() {
+    let mut commands = Vec::new();
+    for name in ["", "-app", "-core", "-daemon", "-sources", "-sync"] {
+        collect(
+            Path::new(&format!("{}{name}/src", env!("CARGO_MANIFEST_DIR"))),
+            &mut commands,
+        );
+    }
+    assert!(commands.len() > 100, "{commands:?}");
+    let faults: Vec<String> = commands
+        .iter()
+        .filter_map(|command| fault(&filled(command)?))
+        .collect();
+    assert!(faults.is_empty(), "{}", faults.concat());
+    assert!(fault("treekeeper rollback 1 --adopt").is_some());
+}
+
+#[test]
+fn every_override_is_a_flag_of_sync() {
+    let paths = || vec!["/a".to_owned(), "/b".to_owned()];
+    let overrides = Overrides {
+        force: true,
+        no_backup: true,
+        allow_delete: Some(3),
+        take_over: paths(),
+        allow_rewind: true,
+        adopt: true,
+        remove_configset: paths(),
+        allow_reindex: paths(),
+        prune_roots: true,
+        repair: true,
+        on_drift: Some(OnDrift::Overwrite),
+        overwrite: paths(),
+        drop_reload: true,
+        outside_stages: true,
+        lock_wait_ms: Some(1_500),
+    };
+    let command = SyncCommand {
+        command: Command::Sync,
+        revision: Some("v1".to_owned()),
+        overrides,
+    };
+    assert_eq!(fault(&command.to_string()), None);
+}

@@ -1,0 +1,373 @@
+//! The law of hints: in a blocked state, every command that is offered is accepted.
+
+use crate::support::commands::scene::Scene;
+
+const APP: &str = "/app\n  n = 1\n  /a\n  /b\n  /c\n";
+const CHANGED: &str = "/app\n  n = 2\n  /a\n  /b\n  /c\n";
+const EMPTIED: &str = "/app\n  n = 2\n";
+const STAGE: &str = "[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n";
+/// The commands that write nothing, so that they can share one cluster.
+const READERS: [&str; 7] = [
+    "status",
+    "plan",
+    "diff",
+    "history",
+    "fleet",
+    "doctor",
+    "lock show",
+];
+
+/// A way to block the next sync of a cluster that has deployed [`APP`].
+struct Block {
+    code: &'static str,
+    /// The machine configuration after the first sync.
+    settings: &'static str,
+    arrange: fn(&Scene),
+    /// Whether an offered sync overrides the blocker.
+    has_override: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Context {
+    Alone,
+    Staged,
+    Stopped,
+    Pinned,
+}
+
+fn change(scene: &Scene) {
+    scene.commit("second", &[("app.zk", CHANGED)]);
+}
+
+fn delete(scene: &Scene) {
+    scene.commit("second", &[("app.zk", EMPTIED)]);
+}
+
+fn lag(scene: &Scene) {
+    change(scene);
+    scene
+        .session
+        .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
+}
+
+fn rewrite(scene: &Scene) {
+    scene.repository.git(&["reset", "--hard", "HEAD~"]);
+    change(scene);
+}
+
+fn replace_repository(scene: &Scene) {
+    scene.repository.git(&["update-ref", "-d", "HEAD"]);
+    change(scene);
+}
+
+fn lose_files(scene: &Scene) {
+    scene.commit("second", &[("README", "")]);
+}
+
+fn move_files(scene: &Scene) {
+    scene.commit("second", &[("moved/app.zk", CHANGED)]);
+}
+
+fn take_over(scene: &Scene) {
+    scene.session.create("/kafka", b"");
+    scene.session.create("/kafka/topics", b"");
+    scene.commit("second", &[("app.zk", APP), ("kafka.zk", "/kafka\n")]);
+}
+
+fn conflict(scene: &Scene) {
+    scene.session.set("/app", br#"{"n":7}"#);
+    change(scene);
+}
+
+fn everything(scene: &Scene) {
+    rewrite(scene);
+    scene.session.set("/app", br#"{"n":7}"#);
+    lag(scene);
+    delete(scene);
+}
+
+fn blocks() -> Vec<Block> {
+    let hard = |code, settings, arrange| Block {
+        code,
+        settings,
+        arrange,
+        has_override: false,
+    };
+    let soft = |code, settings, arrange| Block {
+        code,
+        settings,
+        arrange,
+        has_override: true,
+    };
+    vec![
+        soft("TK1002", "", lag),
+        soft("TK1003", "", rewrite),
+        soft("TK1004", "", replace_repository),
+        soft("TK1005", "lock = 'kazoo'", change),
+        soft("TK1007", "delete.znodes_max = 1", delete),
+        hard("TK1012", "delete.protect = ['/app/a']", delete),
+        hard("TK1013", "", lose_files),
+        soft("TK1014", "git.path = 'moved'", move_files),
+        soft("TK1016", "hosts.path = '/machines'", change),
+        soft("TK1015", "", take_over),
+        soft("TK1018", "hosts.min = 1", change),
+        soft("TK1019", "on_drift = 'refuse'", conflict),
+        soft("TK1028", "on_drift = 'never-overwrite'", conflict),
+        soft(
+            "TK1002",
+            "on_drift = 'never-overwrite'\ndelete.znodes_max = 1",
+            everything,
+        ),
+    ]
+}
+
+fn blocked(block: &Block, context: Context) -> Scene {
+    let scene = Scene::new();
+    let stage = if context == Context::Staged { STAGE } else { "" };
+    scene.configure(stage);
+    scene.repository.commit_index("Start");
+    let first = scene.commit("first", &[("app.zk", APP)]);
+    scene.said(&["sync", "--wait"]);
+    match context {
+        Context::Stopped => drop(scene.said(&["stop"])),
+        Context::Pinned => drop(scene.said(&["rollback", &first])),
+        Context::Alone | Context::Staged => {}
+    }
+    scene.configure(&format!("{}\n{stage}", block.settings));
+    (block.arrange)(&scene);
+    scene
+}
+
+/// Returns the output of the commands that an operator tries first, and the commands that it offers.
+fn offers(scene: &Scene) -> (String, Vec<String>) {
+    let mut text = String::new();
+    for command in ["sync", "plan", "status", "diff"] {
+        let output = scene.treekeeper.run(&[command]);
+        text += &output.stdout;
+        text += &output.stderr;
+    }
+    let mut commands = Vec::new();
+    for command in text
+        .split('`')
+        .filter_map(|span| span.strip_prefix("treekeeper "))
+    {
+        if !commands.iter().any(|known| known == command) {
+            commands.push(command.to_owned());
+        }
+    }
+    (text, commands)
+}
+
+fn assert_accepted(scene: &Scene, command: &str, offered_in: &str) {
+    let output = scene
+        .treekeeper
+        .run_in(&scene.repository.path(), &Vec::from_iter(command.split(' ')));
+    assert_eq!(
+        output.status, 0,
+        "`{command}` said:\n{}\nand was offered in:\n{offered_in}",
+        output.stderr
+    );
+}
+
+/// Runs each offered command in a state that `build` makes, and returns the offers.
+fn assert_all_accepted(build: impl Fn() -> Scene) -> (String, Vec<String>) {
+    let mut scene = build();
+    let (mut text, mut commands) = offers(&scene);
+
+    let status = scene.printed(&["status"]);
+    let word = status
+        .lines()
+        .find_map(|line| line.strip_prefix("state     "))
+        .unwrap();
+    let fleet = scene.printed(&["fleet"]);
+    assert!(fleet.contains(&format!("  {word} ")), "{status}{fleet}");
+
+    let (readers, writers): (Vec<usize>, Vec<usize>) =
+        (0..commands.len()).partition(|index| READERS.iter().any(|name| commands[*index].starts_with(name)));
+    for index in readers {
+        assert_accepted(&scene, &commands[index], &text);
+    }
+    for (earlier_writers, index) in writers.into_iter().enumerate() {
+        if earlier_writers > 0 {
+            scene = build();
+            (text, commands) = offers(&scene);
+        }
+        assert_accepted(&scene, &commands[index], &text);
+    }
+    (text, commands)
+}
+
+fn check(context: Context) {
+    for block in blocks() {
+        let (text, commands) = assert_all_accepted(|| blocked(&block, context));
+        // A stopped cluster waits for no host.
+        let is_moot = context == Context::Stopped && ["TK1002", "TK1018"].contains(&block.code);
+        assert!(is_moot || text.contains(block.code), "{}: {text}", block.code);
+
+        let deploys = |command: &String| command.starts_with("sync") && !command.contains("--repair");
+        let is_overridable = block.has_override && context != Context::Pinned;
+        assert_eq!(commands.iter().any(deploys), is_overridable, "{text}");
+        let first_hint = text.lines().find(|line| line.starts_with("hint:")).unwrap();
+        assert!(!first_hint.contains("`treekeeper sync"), "{text}");
+    }
+}
+
+#[test]
+fn alone() {
+    check(Context::Alone);
+}
+
+#[test]
+fn in_a_stage() {
+    check(Context::Staged);
+}
+
+#[test]
+fn under_a_stop() {
+    check(Context::Stopped);
+}
+
+#[test]
+fn under_a_pin() {
+    check(Context::Pinned);
+}
+
+#[test]
+fn one_command_has_all_overrides_and_the_typed_flags() {
+    let scene = blocked(&blocks().pop().unwrap(), Context::Stopped);
+    let typed = [
+        "sync",
+        "--quiet",
+        "--prune-roots",
+        "--lock-wait",
+        "1min",
+        "--reason",
+        "a test",
+    ];
+    insta::assert_snapshot!(scene.both(&scene.treekeeper.run(&typed).expect(5)), @"
+    CRITICAL ALL STOP, cluster version is None
+    refused[TK1001]: the cluster is stopped by MACHINE since TIME
+    It would also be blocked by:
+      - [TK1003] history was rewritten: <second short> does not descend from the deployed commit <first short>
+      - [TK1028] git and ZooKeeper differ at /app, and no deployed commit shows which side changed
+        /app, from ZooKeeper (-) to git (+):
+            ~ n = 7 -> 2
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: to keep the live value, copy it into the repository and commit
+    hint: to lift the stop by deploying and drop the deployed commits that this one lacks and let git win (with a backup), run `treekeeper sync --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
+    ");
+}
+
+#[test]
+fn every_override_of_a_conflict_is_audited() {
+    for options in [
+        &["--overwrite", "/app"][..],
+        &["--on-drift", "overwrite"],
+        &["--repair"],
+    ] {
+        let scene = Scene::synced(&[("app.zk", APP)]);
+        scene.configure("on_drift = 'never-overwrite'");
+        scene.said(&["sync", "--repair"]);
+        assert_eq!(scene.printed(&["audit"]), "");
+
+        conflict(&scene);
+        scene.said(&[&["sync"], options].concat());
+        assert!(scene.printed(&["audit"]).contains("succeeded"), "{options:?}");
+    }
+}
+
+#[test]
+fn after_a_failed_check() {
+    for stage in ["", STAGE] {
+        for on_failure in ["stop", "rollback"] {
+            for is_fixed in [false, true] {
+                let (text, _) = assert_all_accepted(|| failed(stage, on_failure, is_fixed));
+                assert_eq!(
+                    text.contains("stopped by the health check"),
+                    on_failure == "stop",
+                    "{text}"
+                );
+            }
+        }
+    }
+}
+
+/// Returns a cluster whose failed commit can only be undone by more deletions than the limit allows.
+fn failed(stage: &str, on_failure: &str, is_fixed: bool) -> Scene {
+    let scene = Scene::new();
+    let configure = |check: &str, limit: usize| {
+        scene.configure(&format!(
+            "delete.znodes_max = {limit}\n[health]\nrun = ['{check}']\nperiod = '0s'\nfailures = 1\n\
+             on_failure = '{on_failure}'\n{stage}"
+        ));
+    };
+    configure("true", 100);
+    scene.commit("first", &[("app.zk", EMPTIED)]);
+    scene.said(&["sync", "--wait"]);
+    configure("false", 100);
+    scene.commit("bad", &[("app.zk", APP)]);
+    scene.treekeeper.run(&["sync", "--wait"]).expect(9);
+    configure("true", 1);
+    if is_fixed {
+        scene.commit("fix", &[("app.zk", "/app\n  n = 3\n")]);
+    }
+    scene
+}
+
+#[test]
+fn while_a_stage_waits_for_an_approval() {
+    for hold in ["status", "stop"] {
+        let (text, commands) = assert_all_accepted(|| {
+            let scene = blocked(
+                &Block {
+                    code: "",
+                    settings: "",
+                    arrange: change,
+                    has_override: false,
+                },
+                Context::Staged,
+            );
+            scene.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
+            scene.said(&[hold]);
+            scene
+        });
+        assert!(
+            commands.iter().any(|command| command.starts_with("approve prod")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn while_a_collection_uses_a_configset_that_git_lacks() {
+    let (text, _) = assert_all_accepted(|| {
+        let scene = Scene::synced(&[("solr.zk", "/configs\n")]);
+        for path in [
+            "/configs/shop",
+            "/configs/shop/solrconfig.xml",
+            "/live_nodes",
+            "/collections",
+        ] {
+            scene.session.create(path, b"");
+        }
+        scene
+            .session
+            .create("/collections/shop", br#"{"configName":"shop"}"#);
+        scene
+    });
+    assert!(text.contains("--remove-configset shop"), "{text}");
+}
+
+#[test]
+fn while_another_client_holds_the_lock() {
+    let (text, _) = assert_all_accepted(|| {
+        let scene = Scene::synced(&[("app.zk", APP)]);
+        scene
+            .session
+            .create_candidate("/ZktoolsLocks/,hosts/other-lock--", b"0");
+        change(&scene);
+        scene
+    });
+    assert!(text.contains("TK1008"), "{text}");
+}

@@ -1,0 +1,330 @@
+//! The dashboard's buttons and tables. The law of buttons: the form of every offered button is accepted.
+
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::desk::{
+    Desk, RARELY, SECRET, exchange, get, request, state, token, wait_until_idle,
+};
+use crate::support::commands::solr_mock::{BAD, Shop};
+use crate::support::foreground::Foreground;
+
+/// A daemon that writes only on request, and a user's token.
+struct Dashboard {
+    _daemon: Foreground,
+    address: String,
+    token: String,
+}
+
+impl Dashboard {
+    fn start(desk: &Desk, role: &str) -> Dashboard {
+        let token = token(desk, role, role);
+        let (daemon, address) = desk.serve(&[
+            "--poll", RARELY, "--sync", "manual", "--drift", "report", "--tokens", "tokens",
+        ]);
+        let dashboard = Dashboard {
+            _daemon: daemon,
+            address,
+            token,
+        };
+        wait("the first fetch", || {
+            dashboard.json("/api/v1/status")["target"].is_string()
+        });
+        dashboard
+    }
+
+    fn head(&self, line: &str) -> String {
+        format!(
+            "{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}",
+            self.token
+        )
+    }
+
+    fn page(&self, path: &str) -> String {
+        let mut response = (0, String::new());
+        wait(path, || {
+            response = request(&self.address, &self.head(&format!("GET {path}")), "");
+            !matches!(response.0, 429 | 503)
+        });
+        response.1
+    }
+
+    fn json(&self, path: &str) -> Value {
+        serde_json::from_str(&self.page(path)).unwrap()
+    }
+
+    /// Returns the title and the link of each button that deploys or heals.
+    fn buttons(&self) -> Vec<(String, String)> {
+        let pages = ["/", "/plan", "/drift"].map(|path| self.page(path)).concat();
+        let links = pages.split("<a class=\"button").skip(1);
+        let mut buttons: Vec<_> = links
+            .map(|link| (between(link, ">", "<"), between(link, "href=\"", "\"")))
+            .collect();
+        buttons.retain(|(_, link)| {
+            ["sync", "heal", "rollback"]
+                .iter()
+                .any(|name| link.starts_with(&format!("/orders/{name}")))
+        });
+        buttons.sort();
+        buttons.dedup();
+        buttons
+    }
+
+    /// Submits the form on a page with its required boxes ticked, and returns the finished action.
+    fn submit(&self, page: &str) -> Value {
+        let form = page
+            .split_once("<form method=\"post\" action=\"/orders/")
+            .expect(page)
+            .1;
+        let mut body = "reason=test".to_owned();
+        for input in form.split("<input type=").skip(1) {
+            let input = input.split('>').next().unwrap();
+            if input.starts_with("\"hidden") || input.contains(" required") {
+                let value: String = between(input, "value=\"", "\"")
+                    .bytes()
+                    .map(|byte| format!("%{byte:02x}"))
+                    .collect();
+                body += &format!("&{}={value}", between(input, "name=\"", "\""));
+            }
+        }
+
+        let head = self.head(&format!("POST /orders/{}", between(form, "", "\"")));
+        let id = between(&exchange(&self.address, &head, &body), "?order=", "\r");
+        let action = || self.json(&format!("/api/v1/actions/{id}"))["action"].take();
+        wait("the outcome", || action()["state"] != "pending");
+        action()
+    }
+}
+
+fn between(text: &str, start: &str, end: &str) -> String {
+    let rest = text.split_once(start).expect(text).1;
+    rest.split(end)
+        .next()
+        .unwrap()
+        .replace("&#34;", "\"")
+        .replace("&#38;", "&")
+}
+
+/// Returns a cluster with a pending commit, and with the blockers that `words` names.
+fn blocked(words: &str) -> Desk {
+    let desk = Desk::configured(SECRET, |_| {
+        "on_drift = 'never-overwrite'\ndelete.znodes_max = 1\ndelete.protect = ['/app/c']".to_owned()
+    });
+    let deployed = desk
+        .repository
+        .commit(&[("app.zk", "/app\n  n = 1\n  /a\n  /b\n  /c\n")]);
+    desk.treekeeper.run(&["sync"]).expect(0);
+
+    let mut children = "  /a\n    n = 2\n  /b\n  /c\n";
+    for word in words.split_whitespace() {
+        match word {
+            "pin" => {
+                desk.treekeeper.run(&["rollback", &deployed]).expect(0);
+            }
+            "stop" => {
+                desk.treekeeper.run(&["stop"]).expect(0);
+            }
+            "conflict" => {
+                desk.session.set("/app", br#"{"n":7}"#);
+            }
+            "lag" => {
+                desk.session
+                    .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
+            }
+            "failure" => {
+                desk.repository
+                    .commit(&[("app.zk", "/app\n  n = 0\n  /a\n  /b\n  /c\n")]);
+                desk.treekeeper.run(&["sync"]).expect(0);
+                let host = serde_json::json!({ "version": deployed, "error": "exit 1" });
+                desk.session
+                    .create_ephemeral("/hosts/web", host.to_string().as_bytes());
+            }
+            "deletes" => children = "  /c\n",
+            "protected" => children = "  /a\n  /b\n",
+            _ => assert_eq!(word, "nothing"),
+        }
+    }
+    desk.repository
+        .commit(&[("app.zk", &format!("/app\n  n = 2\n{children}"))]);
+    desk
+}
+
+/// Submits each offered form in a cluster of its own, and returns the titles of the buttons.
+fn accepted_buttons(words: &str) -> String {
+    let mut titles = Vec::new();
+    loop {
+        let desk = blocked(words);
+        let dashboard = Dashboard::start(&desk, "admin");
+        let buttons = dashboard.buttons();
+        if !buttons.iter().any(|(_, link)| link.starts_with("/orders/sync")) {
+            assert!(
+                !dashboard.page("/orders/sync").contains("action=\"/orders/sync"),
+                "{words}"
+            );
+        }
+
+        if let Some((title, link)) = buttons.get(titles.len()) {
+            let action = dashboard.submit(&dashboard.page(link));
+            assert_eq!(action["state"], "succeeded", "{words}, {title}: {action}");
+            titles.push(title.clone());
+        }
+        if titles.len() >= buttons.len() {
+            return format!("{words}: {titles:?}");
+        }
+    }
+}
+
+#[test]
+fn every_offered_form_is_accepted() {
+    let states = [
+        "nothing",
+        "lag",
+        "deletes",
+        "protected",
+        "conflict",
+        "stop",
+        "stop conflict lag deletes",
+        "stop protected",
+        "pin",
+        "pin conflict",
+        "lag conflict",
+        "failure stop",
+    ];
+    insta::assert_snapshot!(states.map(accepted_buttons).join("\n"), @r#"
+    nothing: ["Sync now"]
+    lag: ["Sync anyway"]
+    deletes: ["Sync anyway"]
+    protected: []
+    conflict: ["Heal", "Let git win"]
+    stop: ["Sync anyway"]
+    stop conflict lag deletes: ["Let git win"]
+    stop protected: []
+    pin: []
+    pin conflict: ["Heal"]
+    lag conflict: ["Heal", "Let git win"]
+    failure stop: ["Deploy the fix", "Roll back", "Sync anyway"]
+    "#);
+}
+
+#[test]
+fn a_rollback_carries_all_its_overrides() {
+    let desk = blocked("stop lag conflict");
+    let dashboard = Dashboard::start(&desk, "admin");
+    let deployed = desk.repository.git(&["rev-parse", "HEAD~"]);
+
+    let form = dashboard.page(&format!("/orders/rollback?target={}", deployed.trim()));
+    assert!(form.contains("I want to lift the stop"), "{form}");
+    assert_eq!(dashboard.submit(&form)["state"], "succeeded");
+}
+
+#[test]
+fn git_wins_only_for_an_admin_and_only_at_the_reviewed_paths() {
+    let desk = blocked("conflict");
+    let dashboard = Dashboard::start(&desk, "admin");
+    wait("the conflict", || {
+        dashboard.page("/").contains("Why syncs are blocked")
+    });
+    let overview = dashboard.page("/");
+    assert!(
+        overview.contains("capture --take-live /app") && !overview.contains("Sync now"),
+        "{overview}"
+    );
+    assert_eq!(Dashboard::start(&desk, "operator").buttons(), []);
+
+    let form = dashboard.page("/orders/sync");
+    desk.session.set("/app/a", br#"{"n":8}"#);
+    assert_eq!(dashboard.submit(&form)["state"], "refused");
+    assert_eq!(desk.session.json("/app")["n"], 7);
+    assert!(dashboard.page("/activity").contains("kind=order\">action "));
+}
+
+#[test]
+fn the_end_of_drift_is_good_news() {
+    let desk = blocked("conflict");
+    let dashboard = Dashboard::start(&desk, "viewer");
+    let shows = |text: &str| wait(text, || dashboard.page("/activity").contains(text));
+    shows("tag wait\">drift<");
+
+    desk.session.set("/app", br#"{"n":1}"#);
+    shows("tag good\">drift<");
+}
+
+#[test]
+fn refresh_fetches_but_not_for_another_site() {
+    let desk = Desk::new();
+    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    wait("the first sync", || state(&address)["commit"].is_string());
+    wait_until_idle(&address, None);
+    let pushed = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let head = |site| format!("POST /refresh HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: {site}");
+
+    assert_eq!(request(&address, &head("cross-site"), "").0, 403);
+    let response = exchange(&address, &head("same-origin"), "part=//elsewhere");
+    assert!(response.contains("location: /\r"), "{response}");
+    desk.wait_for(&pushed);
+}
+
+#[test]
+fn the_values_of_children_are_masked_and_truncated() {
+    let desk = blocked("nothing");
+    desk.session.create("/app/port", b"8080");
+    desk.session.create("/app/password", b"hunter2");
+    desk.session.create("/app/db", br#"{"password":"hunter2"}"#);
+    desk.session.create("/app/long", "word ".repeat(100).as_bytes());
+    desk.session.create("/app/large", &[b'x'; 70_000]);
+
+    let page = Dashboard::start(&desk, "viewer").page("/tree?path=/app");
+    assert!(
+        ["8080", "...</pre>", "70000 bytes"]
+            .iter()
+            .all(|text| page.contains(text)),
+        "{page}"
+    );
+    assert!(!page.contains("hunter2"), "{page}");
+}
+
+#[test]
+fn hosts_appear_with_the_first_agent() {
+    let desk = blocked("nothing");
+    let dashboard = Dashboard::start(&desk, "viewer");
+    wait("the first reading", || {
+        dashboard.json("/api/v1/status")["commit"].is_string()
+    });
+    for page in ["/", "/history"].map(|path| dashboard.page(path)) {
+        assert!(
+            !page.contains("Hosts") && !page.contains("no hosts") && !page.contains("Solr"),
+            "{page}"
+        );
+    }
+    assert!(dashboard.page("/hosts").contains("No hosts are registered"));
+
+    desk.session
+        .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
+    wait("the host", || dashboard.page("/").contains(">Hosts<"));
+}
+
+#[test]
+fn an_approval_is_beside_the_headline() {
+    let stage = "[[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nstage = 'prod'";
+    let desk = Desk::configured(SECRET, |_| stage.to_owned());
+    let dashboard = Dashboard::start(&desk, "operator");
+    wait("the button", || {
+        between(&dashboard.page("/fleet"), "<h1>", "</section>").contains(">Approve prod ")
+    });
+}
+
+#[test]
+fn collections_show_their_last_reload() {
+    let shop = Shop::new("[health]\non_failure = 'report'\n");
+    let (_daemon, address) = shop.serve(&[]);
+    let shows = |text: &str| wait(text, || get(&address, "/").1.contains(text));
+    shows("shop</a></td><td><span class=\"tag good\">no failure");
+
+    shop.commit("bad", BAD);
+    shows("shop</a></td><td><span class=\"tag bad\">failed");
+
+    shop.scene
+        .session
+        .set("/treekeeper/follow-up-failures", b"damaged");
+    shows("shop</a></td><td><span class=\"tag bad\">unknown");
+}

@@ -7,7 +7,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::{Revision, utc};
-use treekeeper_core::operation::{Mode, Timestamp};
+use treekeeper_core::operation::{Depth, Mode, Timestamp};
 use treekeeper_core::promotion::SyncTarget;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_core::report::ending::Ending;
@@ -23,9 +23,29 @@ use crate::app::problem::Problem;
 use crate::engine;
 use crate::zk::{self, Session};
 
+/// How often a status is observed again because a sync has overlapped it.
+const REPEATS_MAX: usize = 2;
+
 impl ClusterService {
     /// Returns the status. After `patience`, it stops comparing the tree and asking git.
     pub(super) async fn observe(
+        &self,
+        fetch: bool,
+        patience: Option<Duration>,
+        run: &mut Run<'_>,
+    ) -> Result<StatusAnswer, Problem> {
+        let mut answer = Box::pin(self.observe_once(fetch, patience, run)).await?;
+        // After a concurrent sync, the reading, the comparison and the stage would describe different commits.
+        for _ in 0..REPEATS_MAX {
+            if !is_overtaken(&answer.status, run).await {
+                break;
+            }
+            answer = Box::pin(self.observe_once(false, patience, run)).await?;
+        }
+        Ok(answer)
+    }
+
+    async fn observe_once(
         &self,
         fetch: bool,
         patience: Option<Duration>,
@@ -167,7 +187,16 @@ impl ClusterService {
         run: &mut Run<'_>,
     ) {
         let noted = ahead.as_ref().and_then(|ahead| Revision::parse(&ahead.target));
-        let Some(tip) = self.newest.clone().or(noted) else {
+        let mut tip = self.newest.clone().or(noted);
+        // The first commit, too, can wait for its stage.
+        let is_empty = known
+            .cluster
+            .as_ref()
+            .is_some_and(|(reading, _)| reading.commit.is_none());
+        if tip.is_none() && is_empty && self.stage().is_some() {
+            tip = self.resolve(None, run.cancel).await.ok();
+        }
+        let Some(tip) = tip else {
             return;
         };
         let asked = ahead
@@ -217,4 +246,17 @@ impl ClusterService {
             }
         }
     }
+}
+
+/// Returns whether a sync has written since the cluster was read for this status.
+async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
+    let Some(before) = &status.reading else {
+        return false;
+    };
+    let progress = |cluster: &ClusterReading| (cluster.current(), cluster.state.is_applying());
+    let now = run
+        .cancel
+        .run_until_cancelled(zk::read_cluster(run.link.session(), Depth::Versions))
+        .await;
+    matches!(now, Some(Ok(now)) if progress(&now) != progress(before.reading()))
 }

@@ -181,8 +181,16 @@ impl FailedDeployReport {
 
     /// Replaces the sync of a newer commit, if its stage would refuse it, by the step that comes first.
     pub(crate) fn respect(&mut self, held: &Revision, wait: &Wait) {
-        let is_its_sync =
-            |step: &&mut NextStep| step.action == "sync" && step.commit.as_deref() == Some(held.as_str());
+        // A fix that the stage has not chosen yet is still the one to wait for.
+        let may_be_fix =
+            held.as_str() != self.commit && !matches!(wait, Wait::Rejected(_) | Wait::Turn { .. });
+        let is_its_sync = |step: &&mut NextStep| {
+            step.action == "sync"
+                && step
+                    .commit
+                    .as_ref()
+                    .map_or(may_be_fix, |commit| commit == held.as_str())
+        };
         let Some(step) = self.next_steps.iter_mut().find(is_its_sync) else {
             return;
         };

@@ -6,7 +6,6 @@
 use std::fmt::{self, Write};
 
 use super::plan::PlanView;
-use crate::gate::Blocker;
 use crate::model::printable;
 use crate::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
 use crate::plan::display::{escaped, summary, without_middle, write_plan};

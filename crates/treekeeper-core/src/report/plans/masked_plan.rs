@@ -144,7 +144,13 @@ impl MaskedPlan {
     pub fn accepted_command(&self) -> Option<Override> {
         if self.kind == PlanKind::Drift {
             let repair = SyncCommand::repair(self.receipt.revision.as_ref()?);
-            return repair.overriding(self.receipt.later_blockers.as_ref()?);
+            let repair = repair.overriding(self.receipt.later_blockers.as_ref()?)?;
+            // Drift is no reason to lift a stop, or to deploy a failed commit again.
+            return if repair.command.overrides.force {
+                None
+            } else {
+                Some(repair)
+            };
         }
         SyncCommand::of(&self.receipt, self.command()).overriding(&self.receipt.all_blockers()?)
     }

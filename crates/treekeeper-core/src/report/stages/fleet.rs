@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use strum::IntoStaticStr;
 
-use crate::code::Code;
 use crate::model::{Revision, listed, printable};
 use crate::promotion::{
     ClusterBlocker, Decision, Facts, Member, StageView, SyncTarget, Unavailable, VerdictState, Wait,
@@ -16,7 +14,7 @@ use crate::report::counted;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 pub use crate::report::status::ClusterCondition;
-use crate::report::status::{ClusterStatus, Health, HealthReason, SyncReason, SyncStatus};
+use crate::report::status::{ClusterStatus, Health, HealthReason, SyncStatus};
 use crate::report::subjects::Subjects;
 
 /// The most clusters that a headline names.
@@ -339,7 +337,9 @@ fn worst(mut all: Vec<(ClusterCondition, String)>) -> (ClusterCondition, String)
         .skip(1)
         .filter(|it| state != Is::Unreachable && is_separate(it.0))
     {
-        detail = format!("{}; {more}", detail.trim_end_matches('.'));
+        if !detail.contains(more) {
+            detail = format!("{}; {more}", detail.trim_end_matches('.'));
+        }
     }
     (state, detail)
 }

@@ -48,6 +48,8 @@ pub struct Observations {
     pub unapproved: Option<Revision>,
     /// The commits that the cluster's stage holds back, oldest first.
     pub held_back: Vec<HeldBack>,
+    /// The commit that the stage has released for the cluster, which a poll may not have seen yet.
+    pub released: Option<Revision>,
     /// The events of the cluster's stage, as a daemon knows them.
     pub stage_news: Option<StageEvents>,
     /// Whether a command made these observations, so that no further observation is due.
@@ -201,6 +203,8 @@ impl Observations {
             .as_ref()
             .filter(|aim| matches!(aim.wait, Some(Wait::Approval { .. })));
         self.unapproved = unapproved.map(|aim| aim.commit.clone());
+        let released = outlook.next.as_ref().filter(|next| next.wait.is_none());
+        self.released = released.map(|next| next.commit.clone());
         self.stage_news.clone_from(&outlook.news);
         let held = |aim: &SyncTarget| {
             Some(HeldBack {

@@ -302,6 +302,11 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
         ),
         _ if is_due && !known.is_complete => (SyncReason::Observing, "a comparison is due".to_owned()),
         _ => {
+            if let Some(released) = &known.released
+                && reading.reading().current().as_ref() != Some(released)
+            {
+                return Some((SyncReason::Pending, format!("{released:.12} is not deployed yet")));
+            }
             let held = known.held_back.first()?;
             (
                 SyncReason::Waiting,

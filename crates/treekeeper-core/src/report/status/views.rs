@@ -215,9 +215,13 @@ impl ClusterStatus {
                     .map(|it| ("busy", format!("{} since {}", it.work, it.since))),
             );
         for (name, text) in others {
-            if !lines.iter().any(|line| line.contains(&text)) {
+            // The indented lines of two conflicts can be equal.
+            if text.starts_with(' ') || !lines.iter().any(|line| line.contains(&text)) {
                 lines.push(row(name, &text));
             }
+        }
+        if self.failed_deploy.is_none() && (self.conflicts.is_some() || self.unapproved.is_some()) {
+            lines.extend(self.hints.iter().map(|hint| row("next", hint)));
         }
         let zxid = self
             .zxid

@@ -18,9 +18,9 @@ use crate::cli::global::Global;
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
+use crate::cli::say;
 use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_bytes, print_text};
-use crate::cli::{hints, say};
 
 const EXAMPLES: &str = "Examples:
   # Preview the next sync

@@ -1,7 +1,7 @@
 //! The one-sentence summary of a cluster's state.
 
 use crate::gate::{self, Blocker, Policy};
-use crate::model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
+use crate::model::cluster::{ClusterReading, Host, Phase};
 use crate::model::{ClusterVersion, printable};
 use crate::report::hosts::missing;
 use crate::report::recovery::FailedDeployReport;

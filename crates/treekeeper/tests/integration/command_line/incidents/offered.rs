@@ -371,3 +371,33 @@ fn while_another_client_holds_the_lock() {
     });
     assert!(text.contains("TK1008"), "{text}");
 }
+
+#[test]
+fn a_status_that_overlaps_a_sync_describes_one_commit() {
+    let scene = Scene::synced(&[("app.zk", APP)]);
+    change(&scene);
+    // The git of the status runs a sync from another mirror, after the cluster was read.
+    let once = scene.repository.place("once");
+    let path = scene.repository.path_with_git(&format!(
+        "mkdir {once:?} 2>/dev/null && {:?} sync -z {} --url {:?} --tree-directory {once:?} </dev/null >/dev/null 2>&1",
+        env!("CARGO_BIN_EXE_treekeeper"), scene.connect, scene.repository.path()));
+    let status = scene
+        .treekeeper
+        .with_environment("PATH", &path)
+        .stdout(&["status", "--fetch"]);
+    assert!(status.contains("\nstate     ok\n"), "{status}");
+}
+
+#[test]
+fn a_cluster_that_was_never_synced_waits_for_its_approval() {
+    let (text, _) = assert_all_accepted(|| {
+        let scene = Scene::new();
+        scene.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
+        change(&scene);
+        scene
+    });
+    assert!(
+        text.contains("next      review the commit, and approve it"),
+        "{text}"
+    );
+}

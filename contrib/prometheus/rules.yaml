@@ -91,7 +91,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} znodes differ from the deployed commit"
-          description: "Run `treekeeper diff` to see the drift, and `treekeeper sync --repair` to revert it."
+          description: "Run `treekeeper diff` to see the drift and the command that reverts it."
       - alert: TreekeeperContested
         expr: max without (instance, pod) (treekeeper_contested_paths) > 0
         labels:

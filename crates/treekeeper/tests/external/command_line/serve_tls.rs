@@ -44,7 +44,7 @@ fn people_without_zookeeper_ask_the_daemon() {
             .replace(&commit, "COMMIT")
             .replace(&commit[..12], "SHORT")
     };
-    wait("the first look", || run(&["status"], 0).contains("in-sync"));
+    wait("the first look", || run(&["status"], 0).contains("state     ok"));
     let status = run(&["status", "--exit-code"], 0);
     let shown: Vec<&str> = status
         .lines()
@@ -58,21 +58,21 @@ fn people_without_zookeeper_ask_the_daemon() {
                 .unwrap_or(line)
         })
         .collect();
-    assert_snapshot!(shown.join("\n"), @"
+    assert_snapshot!(shown.join("\n"), @r#"
     At version SHORT.
     state     ok
     sync      synced
     health    healthy
     version   COMMIT
-    deployed  SHORT
+    deployed  SHORT "Edit"
     drift     none
     branch    up to date
     lock      free
-    ");
+    "#);
     desk.session.set("/app", b"{\"n\":7}");
     for (command, status, line) in [
         ("plan", 0, "drift is kept at /app\n"),
-        ("diff", 2, "~ n = 7 -> 1\n"),
+        ("diff", 2, "~ n: live 7, git 1\n"),
     ] {
         let shown = run(&[command, "--exit-code"], status);
         assert!(shown.contains(line), "{shown}");

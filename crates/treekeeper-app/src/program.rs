@@ -104,7 +104,8 @@ impl Program<'_> {
         let Some(process) = self.spawn().map_err(ProgramError::NotStarted)? else {
             return Ok(());
         };
-        let (Program { output, timeout, .. }, (sender, ended)) = (self, oneshot::channel());
+        let Program { output, timeout, .. } = self;
+        let (sender, ended) = oneshot::channel();
         let cancel = CancellationToken::new();
         let _supervisor = Supervisor {
             cancel: cancel.clone(),
@@ -171,7 +172,9 @@ fn finish(
     timeout: Duration,
     cancel: &CancellationToken,
 ) -> Result<Vec<u8>, ProgramError> {
-    let (started, mut written, mut errors) = (Instant::now(), Vec::new(), Vec::new());
+    let started = Instant::now();
+    let mut written = Vec::new();
+    let mut errors = Vec::new();
     let status = process.wait(|event| {
         match (event, output) {
             (Event::Stdout(bytes), Output::Returned { bytes_max })

@@ -82,7 +82,7 @@ impl ClusterObservation {
     /// Brings the verdict up to date with the hosts, for a command that cannot rely on a running health watch.
     pub fn judge_hosts(&mut self, hosts: &HostRules, watch: &WatchRules, now: Timestamp) {
         if let Some(Observed::Known(ledger)) = &mut self.verdicts {
-            Arc::make_mut(ledger).observe(&self.cluster, (hosts, watch), now);
+            Arc::make_mut(ledger).observe(&self.cluster, hosts, watch, now);
         }
     }
 

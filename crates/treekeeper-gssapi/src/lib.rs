@@ -72,10 +72,8 @@ impl Client {
             .map(|name| Name::import(gss, name, PRINCIPAL))
             .transpose()?;
         let file = keytab.unwrap_or(Path::new(""));
-        let (cache, file) = (
-            cache_name(principal, file)?,
-            text(&[b"FILE:", file.as_os_str().as_bytes()])?,
-        );
+        let cache = cache_name(principal, file)?;
+        let file = text(&[b"FILE:", file.as_os_str().as_bytes()])?;
         let pairs = [
             [c"client_keytab".as_ptr(), file.as_ptr()],
             [c"ccache".as_ptr(), cache.as_ptr()],
@@ -152,7 +150,8 @@ impl Client {
             Target::Service(name) => Name::import(gss, name, SERVICE)?,
             Target::Principal(name) => Name::import(gss, name, PRINCIPAL)?,
         };
-        let (mut flags, unused) = (0, null_mut());
+        let mut flags = 0;
+        let unused = null_mut();
         // SAFETY: the handles are live, or null for a new context; the other pointers outlive the call.
         let (major, token) = output(gss, |minor, out| unsafe {
             (gss.gss_init_sec_context)(
@@ -221,7 +220,8 @@ pub fn discard_tickets(principal: Option<&str>, keytab: &Path) {
     let (Some(gss), Ok(name)) = (library::functions(), cache_name(principal, keytab)) else {
         return;
     };
-    let (mut context, mut cache) = (null_mut(), null_mut());
+    let mut context = null_mut();
+    let mut cache = null_mut();
     // SAFETY: each handle is used only after the call that creates it has succeeded, and is released once. Other
     // handles to a memory cache stay valid when it is destroyed.
     unsafe {
@@ -237,7 +237,8 @@ pub fn discard_tickets(principal: Option<&str>, keytab: &Path) {
 
 /// Returns the cache that keeps the tickets of a keytab in this process, apart from those of other identities.
 fn cache_name(principal: Option<&str>, keytab: &Path) -> Result<CString, Error> {
-    let (principal, keytab) = (principal.unwrap_or_default(), keytab.as_os_str());
+    let principal = principal.unwrap_or_default();
+    let keytab = keytab.as_os_str();
     text(&[
         b"MEMORY:treekeeper ",
         principal.as_bytes(),

@@ -369,7 +369,8 @@ mod tests {
 
     #[test]
     fn a_token_is_known_by_its_line() {
-        let (ada, ben) = (made("ada", Role::Admin, 7), made("ben@ci", Role::Viewer, 8));
+        let ada = made("ada", Role::Admin, 7);
+        let ben = made("ben@ci", Role::Viewer, 8);
         insta::assert_snapshot!(ada.token, @"tk_07070707070707070707070707070707");
         let tokens = Tokens::parse(&format!("# people\n\n  {}\n{}\r\n", ada.line, ben.line)).unwrap();
         let known = |token: &str| tokens.holder(&TokenHash::of(token)).cloned();

@@ -23,7 +23,7 @@ pub const DEPLOYING: &str = "deploying";
 
 /// An agent's next step.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step {
+pub enum AgentStep {
     /// Deploy this version.
     Deploy(Value),
     /// Raise ALL STOP: this version failed here, and `/hosts` still asks for it.
@@ -106,30 +106,30 @@ impl Convergence {
     }
 
     /// Returns the next step for this reading of `/hosts`.
-    pub fn next(&self, hosts: Option<&HostsNode>) -> Step {
+    pub fn next(&self, hosts: Option<&HostsNode>) -> AgentStep {
         let Some((node, version)) = hosts.and_then(|node| Some((node, node.version.as_ref().ok()?))) else {
-            return Step::Rest(Rest::NoVersion);
+            return AgentStep::Rest(Rest::NoVersion);
         };
         let wanted = match (version, node.properties.get("version")) {
-            (ClusterVersion::Stop, _) => return Step::Rest(Rest::Stopped),
-            (ClusterVersion::Paused, _) => return Step::Rest(Rest::Paused),
-            (_, None) => return Step::Rest(Rest::NoVersion),
+            (ClusterVersion::Stop, _) => return AgentStep::Rest(Rest::Stopped),
+            (ClusterVersion::Paused, _) => return AgentStep::Rest(Rest::Paused),
+            (_, None) => return AgentStep::Rest(Rest::NoVersion),
             (_, Some(wanted)) => wanted,
         };
         if self.own.as_ref() == Some(wanted) && !self.is_torn {
-            return Step::Rest(Rest::Converged);
+            return AgentStep::Rest(Rest::Converged);
         }
         match &self.failed {
             Some(failed) if failed.version == *wanted && failed.at == node.data_version => {
                 match &failed.unstopped {
-                    Some(why) => Step::Stop {
+                    Some(why) => AgentStep::Stop {
                         version: wanted.clone(),
                         why: why.clone(),
                     },
-                    None => Step::Rest(Rest::Failed),
+                    None => AgentStep::Rest(Rest::Failed),
                 }
             }
-            _ => Step::Deploy(wanted.clone()),
+            _ => AgentStep::Deploy(wanted.clone()),
         }
     }
 
@@ -271,16 +271,19 @@ mod tests {
     fn another_version_is_deployed_and_nothing_under_a_stop_or_a_pause() {
         let mut host = Convergence::new(Some(version("a")));
         let next = |host: &Convergence, data: &str| host.next(Some(&hosts(data, 1)));
-        assert_eq!(next(&host, r#"{"version":"a"}"#), Step::Rest(Rest::Converged));
-        assert_eq!(next(&host, r#"{"version":"b"}"#), Step::Deploy(version("b")));
-        assert_eq!(next(&host, r#"{"version":null}"#), Step::Rest(Rest::Stopped));
-        assert_eq!(next(&host, r#"{"version":false}"#), Step::Rest(Rest::Paused));
-        assert_eq!(next(&host, r#"{}"#), Step::Rest(Rest::NoVersion));
-        assert_eq!(host.next(None), Step::Rest(Rest::NoVersion));
+        assert_eq!(
+            next(&host, r#"{"version":"a"}"#),
+            AgentStep::Rest(Rest::Converged)
+        );
+        assert_eq!(next(&host, r#"{"version":"b"}"#), AgentStep::Deploy(version("b")));
+        assert_eq!(next(&host, r#"{"version":null}"#), AgentStep::Rest(Rest::Stopped));
+        assert_eq!(next(&host, r#"{"version":false}"#), AgentStep::Rest(Rest::Paused));
+        assert_eq!(next(&host, r#"{}"#), AgentStep::Rest(Rest::NoVersion));
+        assert_eq!(host.next(None), AgentStep::Rest(Rest::NoVersion));
         host.deployed(Value::Int(1));
-        assert_eq!(next(&host, r#"{"version":1}"#), Step::Rest(Rest::Converged));
+        assert_eq!(next(&host, r#"{"version":1}"#), AgentStep::Rest(Rest::Converged));
         // Old syncers tell 1 and "1" apart.
-        assert_eq!(next(&host, r#"{"version":"1"}"#), Step::Deploy(version("1")));
+        assert_eq!(next(&host, r#"{"version":"1"}"#), AgentStep::Deploy(version("1")));
     }
 
     #[test]
@@ -289,15 +292,15 @@ mod tests {
         host.failed(version("b"), DataVersion(4), None);
         assert_eq!(
             host.next(Some(&hosts(r#"{"version":"b"}"#, 4))),
-            Step::Rest(Rest::Failed)
+            AgentStep::Rest(Rest::Failed)
         );
         assert_eq!(
             host.next(Some(&hosts(r#"{"version":"b"}"#, 5))),
-            Step::Deploy(version("b"))
+            AgentStep::Deploy(version("b"))
         );
         assert_eq!(
             host.next(Some(&hosts(r#"{"version":"c"}"#, 5))),
-            Step::Deploy(version("c"))
+            AgentStep::Deploy(version("c"))
         );
     }
 
@@ -307,9 +310,9 @@ mod tests {
         host.begun();
         host.failed(version("b"), DataVersion(4), None);
         let back = hosts(r#"{"version":"a"}"#, 5);
-        assert_eq!(host.next(Some(&back)), Step::Deploy(version("a")));
+        assert_eq!(host.next(Some(&back)), AgentStep::Deploy(version("a")));
         host.deployed(version("a"));
-        assert_eq!(host.next(Some(&back)), Step::Rest(Rest::Converged));
+        assert_eq!(host.next(Some(&back)), AgentStep::Rest(Rest::Converged));
     }
 
     #[test]
@@ -317,17 +320,26 @@ mod tests {
         let mut host = Convergence::default();
         host.failed(version("b"), DataVersion(4), Some("exit code 3".to_owned()));
         let next = |host: &Convergence, data: &str, at| host.next(Some(&hosts(data, at)));
-        let stop = Step::Stop {
+        let stop = AgentStep::Stop {
             version: version("b"),
             why: "exit code 3".to_owned(),
         };
         // Also on another session, if the first was lost.
         assert_eq!(next(&host, r#"{"version":"b"}"#, 4), stop);
         assert_eq!(next(&host, r#"{"version":"b"}"#, 4), stop);
-        assert_eq!(next(&host, r#"{"version":"c"}"#, 5), Step::Deploy(version("c")));
-        assert_eq!(next(&host, r#"{"version":false}"#, 5), Step::Rest(Rest::Paused));
+        assert_eq!(
+            next(&host, r#"{"version":"c"}"#, 5),
+            AgentStep::Deploy(version("c"))
+        );
+        assert_eq!(
+            next(&host, r#"{"version":false}"#, 5),
+            AgentStep::Rest(Rest::Paused)
+        );
         host.stopped();
-        assert_eq!(next(&host, r#"{"version":"b"}"#, 4), Step::Rest(Rest::Failed));
+        assert_eq!(
+            next(&host, r#"{"version":"b"}"#, 4),
+            AgentStep::Rest(Rest::Failed)
+        );
     }
 
     #[test]

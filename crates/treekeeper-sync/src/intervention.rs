@@ -219,7 +219,7 @@ pub struct Intervention {
     command: Command,
     by: String,
     at: Timestamp,
-    stage: InterventionStep,
+    step: InterventionStep,
     tries: usize,
     /// The last transaction that was sent, as long as it may have been applied.
     sent: Option<Sent>,
@@ -243,7 +243,7 @@ impl Intervention {
             command,
             by: by.to_owned(),
             at,
-            stage: InterventionStep::Starting,
+            step: InterventionStep::Starting,
             tries: 0,
             sent: None,
             leaves_state: false,
@@ -255,7 +255,7 @@ impl Intervention {
     ///
     /// After `Request::Done` it must not be called again.
     pub fn next(&mut self, answer: Answer) -> Request {
-        match (self.stage, answer) {
+        match (self.step, answer) {
             (InterventionStep::Starting | InterventionStep::Pausing, Answer::Nothing) => self.read(),
             (InterventionStep::Reading, Answer::Cluster(cluster)) => self.look(*cluster),
             (InterventionStep::Writing, Answer::Written) => self.written(),
@@ -278,12 +278,12 @@ impl Intervention {
                 self.read()
             }
             (_, Answer::Failed(failure)) => self.failed(failure),
-            (stage, answer) => unreachable!("the shell answered {stage:?} with {answer:?}"),
+            (step, answer) => unreachable!("the shell answered {step:?} with {answer:?}"),
         }
     }
 
-    fn ask(&mut self, stage: InterventionStep, request: Request) -> Request {
-        self.stage = stage;
+    fn ask(&mut self, step: InterventionStep, request: Request) -> Request {
+        self.step = step;
         request
     }
 
@@ -375,7 +375,7 @@ impl Intervention {
     }
 
     fn failed(&mut self, failure: Failure) -> Request {
-        match (self.stage, &self.sent) {
+        match (self.step, &self.sent) {
             (InterventionStep::Reopening, _) | (_, Some(_)) => {
                 self.end(Ending::Unknown(self.command.doubt()))
             }

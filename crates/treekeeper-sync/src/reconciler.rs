@@ -102,7 +102,7 @@ impl Work {
 
 /// The daemon's next step: a task or a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ReconcilerStep {
     Begin(Work),
     /// Wait for an event, at most until this time.
     Wait {
@@ -322,12 +322,12 @@ impl Reconciler {
     }
 
     /// Returns the next step at `now`.
-    pub fn next(&mut self, now: Moment) -> Step {
+    pub fn next(&mut self, now: Moment) -> ReconcilerStep {
         self.end_holds(now);
         let Some(role) = self.role else {
             return match self.join_at {
-                at if at <= now => Step::Begin(Work::Join),
-                until => Step::Wait { until },
+                at if at <= now => ReconcilerStep::Begin(Work::Join),
+                until => ReconcilerStep::Wait { until },
             };
         };
         let (work, due) = match (self.next_work(role, now), self.hooks.due()) {
@@ -339,10 +339,11 @@ impl Reconciler {
             let holds = self.holds.syncing.into_iter().chain(self.holds.healing);
             return match self.glance_at {
                 Some(at) if at <= now => {
-                    (self.glance_at, self.glanced) = (None, now);
-                    Step::Begin(Work::CheckChangedZnodes)
+                    self.glance_at = None;
+                    self.glanced = now;
+                    ReconcilerStep::Begin(Work::CheckChangedZnodes)
                 }
-                at => Step::Wait {
+                at => ReconcilerStep::Wait {
                     until: holds.chain(at).fold(due, Moment::min),
                 },
             };
@@ -362,7 +363,7 @@ impl Reconciler {
         if work == Work::Forward || (work.is_poll() && role == Role::Leader) {
             self.hooks.waiting = None;
         }
-        Step::Begin(work)
+        ReconcilerStep::Begin(work)
     }
 
     /// Returns whether no poll has succeeded for so long that an operator should be told.

@@ -43,7 +43,8 @@ impl Client {
     /// # Errors
     /// Fails if no server answers, the credentials are refused, or the session to resume has expired.
     pub async fn connect(options: Options) -> Result<Client, ConnectError> {
-        let (limit, chroot) = (options.connect_timeout, Arc::from(options.chroot.as_str()));
+        let limit = options.connect_timeout;
+        let chroot = Arc::from(options.chroot.as_str());
         let is_alone = options.servers.len() == 1;
         let (commands, mut status) = driver::spawn(options);
         let is_decided = |status: &Status| {
@@ -129,7 +130,8 @@ impl Client {
 
     /// Returns the stat of a znode, or `None` if it is absent. Since 3.8.4 and 3.9.2 this needs the permission READ.
     pub async fn exists(&self, path: &str) -> Result<Option<Stat>, Error> {
-        let (path, watch) = (self.on_server(path), false);
+        let path = self.on_server(path);
+        let watch = false;
         found_stat(self.request(&Request::Exists { path, watch }).await)
     }
 
@@ -144,7 +146,8 @@ impl Client {
 
     /// Returns the data and the stat of a znode.
     pub async fn get_data(&self, path: &str) -> Result<(Vec<u8>, Stat), Error> {
-        let (path, watch) = (self.on_server(path), false);
+        let path = self.on_server(path);
+        let watch = false;
         Ok(found_data(self.request(&Request::GetData { path, watch }).await?))
     }
 
@@ -180,7 +183,8 @@ impl Client {
 
     /// Returns the names of the children of a znode, in no order.
     pub async fn get_children(&self, path: &str) -> Result<Vec<String>, Error> {
-        let (path, watch) = (self.on_server(path), false);
+        let path = self.on_server(path);
+        let watch = false;
         match self.request(&Request::GetChildren { path, watch }).await? {
             Response::Children(names) => Ok(names),
             _ => unexpected(),
@@ -216,7 +220,8 @@ impl Client {
 
     /// Sets the data of a znode that is at `version`; -1 matches any.
     pub async fn set_data(&self, path: &str, data: &[u8], version: i32) -> Result<Stat, Error> {
-        let (path, data) = (self.on_server(path), data.into());
+        let path = self.on_server(path);
+        let data = data.into();
         self.request(&Request::SetData(SetData { path, data, version }))
             .await
             .map(stat)
@@ -241,7 +246,8 @@ impl Client {
 
     /// Sets the ACL of a znode whose ACL is at `version`; -1 matches any.
     pub async fn set_acl(&self, path: &str, acls: &[Acl], version: i32) -> Result<Stat, Error> {
-        let (path, acls) = (self.on_server(path), acls.to_vec());
+        let path = self.on_server(path);
+        let acls = acls.to_vec();
         self.request(&Request::SetAcl { path, acls, version })
             .await
             .map(stat)

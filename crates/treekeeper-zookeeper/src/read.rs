@@ -26,7 +26,8 @@ pub enum Read {
 impl Client {
     /// Sends a read now; the future only waits for the reply. An absent znode is an error.
     pub fn read(&self, reading: Reading, path: &str) -> impl Future<Output = Result<Read, Error>> + use<> {
-        let (path, watch) = (self.on_server(path), false);
+        let path = self.on_server(path);
+        let watch = false;
         let reply = self.call(Call::new(&match reading {
             Reading::Stat => Request::Exists { path, watch },
             Reading::Data => Request::GetData { path, watch },

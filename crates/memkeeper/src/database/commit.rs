@@ -3,7 +3,7 @@
 //! Every change of the tree goes through this module. A failed request consumes a zxid too, as in the real server.
 
 use super::nodes::{Nodes, Owner};
-use super::writes::{Moment, Step, Tree};
+use super::writes::{Moment, Tree, UndoableStep};
 use super::{Applied, ConnectionId, Database, Millis, SessionId, Transaction};
 
 /// The origin and time of a request.
@@ -19,7 +19,7 @@ impl Database {
     pub(super) fn transact<T, E>(
         &mut self,
         caller: Caller,
-        apply: impl FnOnce(&mut Tree, &Moment<'_>, &mut Vec<Step>) -> Result<T, E>,
+        apply: impl FnOnce(&mut Tree, &Moment<'_>, &mut Vec<UndoableStep>) -> Result<T, E>,
     ) -> Result<T, E> {
         self.last_zxid += 1;
         let moment = Moment {
@@ -62,7 +62,7 @@ impl Database {
     }
 
     /// Notifies the watchers of a transaction's changes, once it is committed.
-    pub(super) fn commit(&mut self, session: SessionId, journal: Vec<Step>) {
+    pub(super) fn commit(&mut self, session: SessionId, journal: Vec<UndoableStep>) {
         for step in &journal {
             self.register(step);
             self.fire(step);
@@ -77,7 +77,7 @@ impl Database {
     }
 
     /// Updates the lists of nodes that are deleted automatically.
-    fn register(&mut self, step: &Step) {
+    fn register(&mut self, step: &UndoableStep) {
         let (path, created) = match &step.applied {
             Applied::Created(path, ..) => (path, true),
             Applied::Deleted(path) => (path, false),

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use super::writes::Step;
+use super::writes::UndoableStep;
 use super::{Acl, Applied, ConnectionId, Database, EventKind, Notification, Permissions, access, paths};
 
 impl Database {
     /// Fires the watches that wait for a change; no connection is notified of one deletion twice.
-    pub(super) fn fire(&mut self, step: &Step) {
+    pub(super) fn fire(&mut self, step: &UndoableStep) {
         match &step.applied {
             Applied::Created(path, ..) => {
                 let reported = self.watches.data.trigger(path, EventKind::Created);
@@ -33,7 +33,7 @@ impl Database {
         }
     }
 
-    fn fire_children(&mut self, path: &str, step: &Step) {
+    fn fire_children(&mut self, path: &str, step: &UndoableStep) {
         let parent = paths::parent(path);
         let reported = self.watches.child.trigger(parent, EventKind::ChildrenChanged);
         self.notify(&reported, EventKind::ChildrenChanged, parent, &step.parent_acls);

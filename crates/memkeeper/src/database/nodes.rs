@@ -28,7 +28,7 @@ pub(super) enum Owner {
 
 /// One znode.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(super) struct StoredNode {
     pub data: Data,
     pub acls: Arc<[Acl]>,
     pub children: BTreeMap<Box<str>, NodeId>,
@@ -47,11 +47,11 @@ pub(super) struct Node {
 /// The arena of all znodes.
 #[derive(Clone, Debug)]
 pub(super) struct Nodes {
-    slots: Vec<Option<Node>>,
+    slots: Vec<Option<StoredNode>>,
     free: Vec<u32>,
 }
 
-impl Node {
+impl StoredNode {
     /// Returns the stat as clients see it.
     pub fn stat(&self) -> Stat {
         let children = i32::try_from(self.children.len()).unwrap_or(i32::MAX);
@@ -87,7 +87,7 @@ impl Nodes {
     pub const ROOT: NodeId = NodeId(0);
 
     /// Returns a tree of one node.
-    pub fn new(root: Node) -> Nodes {
+    pub fn new(root: StoredNode) -> Nodes {
         Nodes {
             slots: vec![Some(root)],
             free: Vec::new(),
@@ -106,12 +106,12 @@ impl Nodes {
     }
 
     /// Finds a node by its path.
-    pub fn at(&self, path: &str) -> Option<&Node> {
+    pub fn at(&self, path: &str) -> Option<&StoredNode> {
         self.find(path).map(|node| self.get(node))
     }
 
     /// Returns a node that is known to be there.
-    pub fn get(&self, node: NodeId) -> &Node {
+    pub fn get(&self, node: NodeId) -> &StoredNode {
         match &self.slots[node.0 as usize] {
             Some(node) => node,
             None => unreachable!("an id lives no longer than its node"),
@@ -119,7 +119,7 @@ impl Nodes {
     }
 
     /// Returns a node that is known to be there.
-    pub fn get_mut(&mut self, node: NodeId) -> &mut Node {
+    pub fn get_mut(&mut self, node: NodeId) -> &mut StoredNode {
         match &mut self.slots[node.0 as usize] {
             Some(node) => node,
             None => unreachable!("an id lives no longer than its node"),
@@ -129,7 +129,7 @@ impl Nodes {
     /// Puts a node below another one.
     ///
     /// Ids are given and taken like a stack: undoing in reverse order finds every node at the id that it had.
-    pub fn attach(&mut self, parent: NodeId, name: &str, node: Node) {
+    pub fn attach(&mut self, parent: NodeId, name: &str, node: StoredNode) {
         let id = match self.free.pop() {
             Some(free) => free,
             None => {
@@ -145,7 +145,7 @@ impl Nodes {
     }
 
     /// Takes a node without children away from its parent.
-    pub fn detach(&mut self, parent: NodeId, name: &str) -> Option<Node> {
+    pub fn detach(&mut self, parent: NodeId, name: &str) -> Option<StoredNode> {
         let NodeId(id) = self.get_mut(parent).children.remove(name)?;
         self.free.push(id);
         self.slots[id as usize].take()

@@ -1,6 +1,6 @@
 //! Requests that do not change the tree, although they may set a watch.
 
-use super::nodes::{Node, Nodes};
+use super::nodes::{Nodes, StoredNode};
 use super::watches::{Mode, WatchTables};
 use super::{ConnectionId, ErrorCode, Identity, MultiResult, Permissions, Reads, Response, Stat, access};
 
@@ -94,7 +94,7 @@ impl Reader<'_> {
         Some(result.unwrap_or_else(|error| MultiResult::Error(Some(error))))
     }
 
-    fn readable(&self, path: &str) -> Result<&Node, ErrorCode> {
+    fn readable(&self, path: &str) -> Result<&StoredNode, ErrorCode> {
         let node = self.nodes.at(path).ok_or(ErrorCode::NoNode)?;
         access::check(&node.acls, Permissions::READ, self.identities)?;
         Ok(node)
@@ -105,6 +105,6 @@ fn count(nodes: usize) -> Response {
     Response::Count(i32::try_from(nodes).unwrap_or(i32::MAX))
 }
 
-fn names(node: &Node) -> Vec<String> {
+fn names(node: &StoredNode) -> Vec<String> {
     node.children.keys().map(|name| String::from(&**name)).collect()
 }

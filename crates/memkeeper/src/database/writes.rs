@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::Data;
 use super::access::{self, AclTable};
-use super::nodes::{Node, NodeId, Nodes, Owner};
+use super::nodes::{NodeId, Nodes, Owner, StoredNode};
 use super::{
     Acl, Applied, Check, Create, CreateMode, Delete, Dialect, ErrorCode, Identity, Millis, Permissions,
     SessionId, SetData, Stat, Write, paths,
@@ -35,7 +35,7 @@ pub(super) enum Done {
 }
 
 /// An applied change, with the record that undoes it.
-pub(super) struct Step {
+pub(super) struct UndoableStep {
     pub applied: Applied,
     /// The owner of the created or deleted node.
     pub owner: Owner,
@@ -53,7 +53,7 @@ enum Undo {
     },
     Attach {
         parent: Parent,
-        node: Node,
+        node: StoredNode,
     },
     Data {
         node: NodeId,
@@ -73,10 +73,10 @@ struct Parent {
     pzxid: i64,
 }
 
-impl Step {
+impl UndoableStep {
     /// Returns a change that does not affect the parent.
-    fn alone(applied: Applied, node: &Node, undo: Undo) -> Step {
-        Step {
+    fn alone(applied: Applied, node: &StoredNode, undo: Undo) -> UndoableStep {
+        UndoableStep {
             applied,
             owner: node.owner,
             acls: node.acls.clone(),
@@ -121,7 +121,7 @@ impl Tree {
         &mut self,
         write: &Write,
         moment: &Moment<'_>,
-        journal: &mut Vec<Step>,
+        journal: &mut Vec<UndoableStep>,
     ) -> Result<Done, ErrorCode> {
         match write {
             Write::Create(create) => {
@@ -135,7 +135,7 @@ impl Tree {
     }
 
     /// Undoes changes, the last one first.
-    pub fn undo(&mut self, journal: Vec<Step>) {
+    pub fn undo(&mut self, journal: Vec<UndoableStep>) {
         for step in journal.into_iter().rev() {
             let (Applied::Created(path, ..)
             | Applied::Set(path, _)
@@ -159,7 +159,10 @@ impl Tree {
                     mtime,
                 } => {
                     let node = self.nodes.get_mut(node);
-                    (node.data, node.version, node.mzxid, node.mtime) = (data, version, mzxid, mtime);
+                    node.data = data;
+                    node.version = version;
+                    node.mzxid = mzxid;
+                    node.mtime = mtime;
                 }
                 Undo::Nothing => {}
             }
@@ -168,7 +171,8 @@ impl Tree {
 
     fn restore(&mut self, parent: &Parent) {
         let node = self.nodes.get_mut(parent.id);
-        (node.creations, node.pzxid) = (parent.creations, parent.pzxid);
+        node.creations = parent.creations;
+        node.pzxid = parent.pzxid;
     }
 
     /// Creates a node.
@@ -176,7 +180,7 @@ impl Tree {
         &mut self,
         create: &Create,
         moment: &Moment<'_>,
-        journal: &mut Vec<Step>,
+        journal: &mut Vec<UndoableStep>,
     ) -> Result<(String, Stat), ErrorCode> {
         let owner = owner(create.mode, moment)?;
         let (above, _) = paths::split(&create.path).ok_or(ErrorCode::BadArguments)?;
@@ -202,7 +206,7 @@ impl Tree {
         let undo = Undo::Detach {
             parent: remembered(id, parent),
         };
-        let node = Node {
+        let node = StoredNode {
             data: create.data.clone(),
             acls: self.acls.share(acls),
             children: BTreeMap::new(),
@@ -216,16 +220,18 @@ impl Tree {
             aversion: 0,
             creations: 0,
         };
-        let (stat, acls) = (node.stat(), node.acls.clone());
+        let stat = node.stat();
+        let acls = node.acls.clone();
         self.nodes.attach(id, name, node);
         let parent = self.nodes.get_mut(id);
         // The real server's counter stays where it is, and so does pzxid, when it cannot grow.
         if let Some(creations) = parent.creations.checked_add(1) {
-            (parent.creations, parent.pzxid) = (creations, moment.zxid);
+            parent.creations = creations;
+            parent.pzxid = moment.zxid;
         }
         let applied = Applied::Created(path.clone(), create.data.clone(), stat.ephemeral_owner);
         let parent_acls = parent.acls.clone();
-        journal.push(Step {
+        journal.push(UndoableStep {
             applied,
             owner,
             acls,
@@ -240,7 +246,7 @@ impl Tree {
         &mut self,
         delete: &Delete,
         moment: &Moment<'_>,
-        journal: &mut Vec<Step>,
+        journal: &mut Vec<UndoableStep>,
     ) -> Result<(), ErrorCode> {
         let (above, name) = paths::split(&delete.path).ok_or(ErrorCode::BadArguments)?;
         if paths::is_indelible(&delete.path) {
@@ -260,7 +266,7 @@ impl Tree {
     }
 
     /// Deletes a node without children, ignoring ACLs.
-    pub fn remove(&mut self, path: &str, zxid: i64, journal: &mut Vec<Step>) {
+    pub fn remove(&mut self, path: &str, zxid: i64, journal: &mut Vec<UndoableStep>) {
         let Some((above, name)) = paths::split(path) else {
             return;
         };
@@ -273,7 +279,7 @@ impl Tree {
         };
         let parent = self.nodes.get_mut(id);
         parent.pzxid = zxid;
-        journal.push(Step {
+        journal.push(UndoableStep {
             applied: Applied::Deleted(path.to_owned()),
             owner: node.owner,
             acls: node.acls.clone(),
@@ -287,7 +293,7 @@ impl Tree {
         &mut self,
         set: &SetData,
         moment: &Moment<'_>,
-        journal: &mut Vec<Step>,
+        journal: &mut Vec<UndoableStep>,
     ) -> Result<Stat, ErrorCode> {
         let id = self.valid(&set.path)?;
         let node = self.nodes.get_mut(id);
@@ -302,9 +308,10 @@ impl Tree {
         };
         node.data = set.data.clone();
         node.version = node.version.wrapping_add(1);
-        (node.mzxid, node.mtime) = (moment.zxid, moment.now);
+        node.mzxid = moment.zxid;
+        node.mtime = moment.now;
         let applied = Applied::Set(set.path.clone(), set.data.clone());
-        journal.push(Step::alone(applied, node, undo));
+        journal.push(UndoableStep::alone(applied, node, undo));
         Ok(node.stat())
     }
 
@@ -321,7 +328,7 @@ impl Tree {
         &mut self,
         (path, acls, version): (&str, &[Acl], i32),
         moment: &Moment<'_>,
-        journal: &mut Vec<Step>,
+        journal: &mut Vec<UndoableStep>,
     ) -> Result<Stat, ErrorCode> {
         if !paths::is_valid(path) {
             return Err(ErrorCode::BadArguments);
@@ -334,7 +341,7 @@ impl Tree {
         node.acls = self.acls.share(acls);
         node.aversion = node.aversion.wrapping_add(1);
         let applied = Applied::AclSet(path.to_owned());
-        journal.push(Step::alone(applied, node, Undo::Nothing));
+        journal.push(UndoableStep::alone(applied, node, Undo::Nothing));
         Ok(node.stat())
     }
 
@@ -347,8 +354,8 @@ impl Tree {
     }
 }
 
-fn node(acls: &Arc<[Acl]>, aversion: i32) -> Node {
-    Node {
+fn node(acls: &Arc<[Acl]>, aversion: i32) -> StoredNode {
+    StoredNode {
         data: Data::from([]),
         acls: acls.clone(),
         children: BTreeMap::new(),
@@ -364,7 +371,7 @@ fn node(acls: &Arc<[Acl]>, aversion: i32) -> Node {
     }
 }
 
-fn remembered(id: NodeId, node: &Node) -> Parent {
+fn remembered(id: NodeId, node: &StoredNode) -> Parent {
     Parent {
         id,
         creations: node.creations,

@@ -51,11 +51,13 @@ pub(super) struct EncryptedKeys {
 
 /// Returns the ACL rules, or the error of the first invalid rule.
 pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
-    let (mut globs, mut broad) = (0, 0);
+    let mut globs = 0;
+    let mut broad = 0;
     let mut glob = |text: &Spanned<String>| {
         let glob =
             Glob::parse(text.get_ref()).map_err(|error| (format!("in `paths`: {error}"), text.span()))?;
-        (globs, broad) = (globs + 1, broad + usize::from(glob.prefix().is_root()));
+        globs += 1;
+        broad += usize::from(glob.prefix().is_root());
         let limit = || {
             format!(
                 "[[acl.rule]] is limited to {ACL_GLOBS_MAX} globs, of which {BROAD_GLOBS_MAX} may begin with a wildcard"

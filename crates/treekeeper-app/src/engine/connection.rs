@@ -70,13 +70,15 @@ impl Connection {
 
     /// Caches the live tree and the comparisons between operations, for long-lived sessions.
     pub fn with_cache(mut self) -> Connection {
-        (self.live, self.diff_cache) = (LiveTreeSource::Cached(Box::default()), Some(DiffCache::default()));
+        self.live = LiveTreeSource::Cached(Box::default());
+        self.diff_cache = Some(DiffCache::default());
         self
     }
 
     /// Makes operations that take no lock get the tree from another connection's watch cache.
     pub fn with_shared_cache(mut self, cache: CacheClient) -> Connection {
-        (self.live, self.diff_cache) = (LiveTreeSource::Borrowed(cache, None), Some(DiffCache::default()));
+        self.live = LiveTreeSource::Borrowed(cache, None);
+        self.diff_cache = Some(DiffCache::default());
         self
     }
 
@@ -129,7 +131,8 @@ impl Connection {
         scope: &Scope,
         desired: Option<&DesiredTree>,
     ) -> Result<Option<LiveTree>, ZkError> {
-        let (session, method) = (&self.session, self.options.read_method);
+        let session = &self.session;
+        let method = self.options.read_method;
         let expected = ExpectedChildren::default();
         desired.inspect(|desired| expected.complete(&desired.tree));
         match &mut self.live {

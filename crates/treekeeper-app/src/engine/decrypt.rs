@@ -88,10 +88,8 @@ impl Decrypt for CommitDecrypter {
     }
 
     fn decrypt(&mut self, with: &str, ciphertext: &[u8]) -> Result<SharedBytes, String> {
-        let (section, blob) = (
-            &self.decrypters.sections[with],
-            (with.to_owned(), ciphertext.to_vec()),
-        );
+        let section = &self.decrypters.sections[with];
+        let blob = (with.to_owned(), ciphertext.to_vec());
         // The lock is held while the program runs, so that two readers of a commit do not both run it.
         let mut kept = self
             .decrypters

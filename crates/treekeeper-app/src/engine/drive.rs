@@ -32,23 +32,23 @@ use crate::progress::Amount;
 use crate::solr::{Solr, read_for_plan};
 use crate::zk::{self, ExpectedChildren, ZkError};
 
-/// Runs a job to completion on the session of `link`.
+/// Runs a job to completion on the session of `connection`.
 ///
 /// When `cancel` is cancelled, the operation ends at the next gap between two requests: waits and reads are
 /// abandoned at once, a transaction in flight is finished, the lock is released.
 pub async fn drive(
     job: Job,
-    link: &mut Connection,
+    connection: &mut Connection,
     updates: &Updates,
     cancel: &CancellationToken,
 ) -> Receipt {
     let mut operation = job.operation;
-    if let Some(plans) = &mut link.diff_cache {
+    if let Some(plans) = &mut connection.diff_cache {
         operation = operation.with_cache(std::mem::take(plans));
     }
-    link.session.begin(updates.progress());
+    connection.session.begin(updates.progress());
     let mut driver = Driver {
-        link,
+        connection,
         git: job.repository.map(GitThread::new),
         solr: job.solr,
         takes_lock: operation.takes_lock(),
@@ -63,7 +63,8 @@ pub async fn drive(
         last_reading: LastReading::default(),
         is_cleaning_up: false,
     };
-    let (mut answer, mut holds_trees) = (Answer::Done, false);
+    let mut answer = Answer::Done;
+    let mut holds_trees = false;
     let mut receipt = loop {
         let request = operation.next(answer, Timestamp::now());
         updates.events(operation.take_events()).await;
@@ -81,12 +82,12 @@ pub async fn drive(
             }
         };
     };
-    if let Some(plans) = &mut driver.link.diff_cache {
+    if let Some(plans) = &mut driver.connection.diff_cache {
         *plans = operation.take_memory().unwrap_or_default();
     }
     driver.conclude(&mut receipt).await;
     driver.conclude_with_git(&mut receipt).await;
-    if holds_trees && driver.link.diff_cache.is_none() {
+    if holds_trees && driver.connection.diff_cache.is_none() {
         // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
         std::thread::spawn(move || drop(operation));
     }
@@ -95,7 +96,7 @@ pub async fn drive(
 }
 
 struct Driver<'a> {
-    link: &'a mut Connection,
+    connection: &'a mut Connection,
     git: Option<GitThread>,
     solr: Option<Solr>,
     takes_lock: bool,
@@ -165,7 +166,9 @@ impl Driver<'_> {
             return left;
         }
         self.show_progress(&request);
-        let (updates, cancel, cancelled) = (self.updates, self.cancel, Arc::clone(&self.cancelled));
+        let updates = self.updates;
+        let cancel = self.cancel;
+        let cancelled = Arc::clone(&self.cancelled);
         let ended = async {
             cancel.cancelled().await;
             let since = *cancelled.get_or_init(Instant::now);
@@ -186,7 +189,7 @@ impl Driver<'_> {
                 git.halt();
             }
             // The session may own a lock candidate that we do not know of.
-            self.link.must_close |= takes_lock || patience == CancelPolicy::Grace;
+            self.connection.must_close |= takes_lock || patience == CancelPolicy::Grace;
             left
         })
     }
@@ -201,7 +204,7 @@ impl Driver<'_> {
     }
 
     async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
-        let session = &self.link.session;
+        let session = &self.connection.session;
         Ok(match request {
             Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
             Request::Fetch { known, prefetch } => self.fetch(known, prefetch).await?,
@@ -245,7 +248,8 @@ impl Driver<'_> {
                 state,
                 commitment,
             } => {
-                let (hosts, state) = (hosts.as_ref(), state.as_deref());
+                let hosts = hosts.as_ref();
+                let state = state.as_deref();
                 Answer::ServerChecked(zk::check_on_server(session, hosts, state, &commitment).await?)
             }
             Request::CheckAccess(plan) => {
@@ -253,17 +257,17 @@ impl Driver<'_> {
                 Answer::Denied(zk::denied(session, &plan).await?)
             }
             Request::Barrier => {
-                let held = zk::barrier(session, &self.link.lock.candidates).await?;
+                let held = zk::barrier(session, &self.connection.lock.candidates).await?;
                 Answer::BarrierAnswered {
                     held,
                     cluster: self.read_cluster(Depth::Hosts).await?,
                 }
             }
-            Request::Reopen => Answer::Cluster(self.link.reopen().await?),
+            Request::Reopen => Answer::Cluster(self.connection.reopen().await?),
             Request::Release => {
-                self.link.must_close = true;
-                self.link.lock.release(session).await?;
-                self.link.must_close = false;
+                self.connection.must_close = true;
+                self.connection.lock.release(session).await?;
+                self.connection.must_close = false;
                 Answer::Done
             }
             Request::Done(_) => unreachable!("the loop ends before"),
@@ -271,14 +275,15 @@ impl Driver<'_> {
     }
 
     async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
-        let connection = self.link.session.connection();
-        let cluster = zk::read_cluster(&self.link.session, depth).await?;
+        let connection = self.connection.session.connection();
+        let cluster = zk::read_cluster(&self.connection.session, depth).await?;
         self.last_reading = LastReading::new(connection, &cluster);
         Ok(cluster)
     }
 
     async fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
-        let (session, connection) = (&self.link.session, self.link.session.connection());
+        let session = &self.connection.session;
+        let connection = self.connection.session.connection();
         if let Err(answer) = self
             .last_reading
             .confirm(connection, zk::read_cluster(session, Depth::Versions))
@@ -345,7 +350,7 @@ impl Driver<'_> {
         };
         let foreseen = async {
             if self.takes_lock {
-                self.link.session.prefetch_acls().await;
+                self.connection.session.prefetch_acls().await;
             }
         };
         let (read, ()) = tokio::join!(read, foreseen);
@@ -360,8 +365,8 @@ impl Driver<'_> {
     /// Starts a prefetch of `scope`, unless one is running already.
     fn read_ahead(&mut self, scope: Scope) {
         if !self.prefetch.as_ref().is_some_and(|read| read.is_of(&scope)) {
-            let method = self.link.options.read_method;
-            self.prefetch = Prefetch::begin(&self.link.session, scope, method, &self.expected_children);
+            let method = self.connection.options.read_method;
+            self.prefetch = Prefetch::begin(&self.connection.session, scope, method, &self.expected_children);
         }
     }
 
@@ -370,23 +375,25 @@ impl Driver<'_> {
         match receipt.outcome {
             Outcome::Applied => {
                 // The last transaction has deleted the lock candidates.
-                self.link.lock.candidates.clear();
+                self.connection.lock.candidates.clear();
                 receipt.restricted = std::mem::take(&mut self.restricted);
             }
             // Servers that were restored from a backup may bring a candidate back. Closing its session removes it.
-            Outcome::LockHeld(ref held) if held.is_held_by(self.link.session.id()) => {
-                self.link.must_close = true;
+            Outcome::LockHeld(ref held) if held.is_held_by(self.connection.session.id()) => {
+                self.connection.must_close = true;
             }
-            Outcome::Refused(_) => note_missed(&self.link.session, std::mem::take(&mut receipt.missed)).await,
+            Outcome::Refused(_) => {
+                note_missed(&self.connection.session, std::mem::take(&mut receipt.missed)).await
+            }
             Outcome::Failed(ref failure) if failure.kind == FailureKind::ConnectionBreaks => {
-                self.link.must_close = true;
-                if let Some(dropped) = dropped(&self.link.session, receipt).await {
+                self.connection.must_close = true;
+                if let Some(dropped) = dropped(&self.connection.session, receipt).await {
                     receipt.outcome = Outcome::Failed(dropped);
                 }
             }
             Outcome::Planned if !self.cancel.is_cancelled() => {
-                receipt.restricted = restricted(&self.link.session, receipt).await;
-                warn_if_backup_denied(&self.link.session, receipt).await;
+                receipt.restricted = restricted(&self.connection.session, receipt).await;
+                warn_if_backup_denied(&self.connection.session, receipt).await;
             }
             _ => {}
         }
@@ -444,7 +451,7 @@ impl Driver<'_> {
 
     /// Reads a scope, except for the prefetched part.
     async fn observe(&mut self, scope: &Scope) -> Result<LiveTree, ZkError> {
-        if let Some(tree) = self.link.recall(scope, self.desired.as_ref()).await? {
+        if let Some(tree) = self.connection.recall(scope, self.desired.as_ref()).await? {
             return Ok(tree);
         }
         let read = match self.prefetch.take() {
@@ -470,7 +477,8 @@ impl Driver<'_> {
             without(&scope.nodes, &known.nodes),
         )
         .ignoring(&scope.ignored);
-        let (session, method) = (&self.link.session, self.link.options.read_method);
+        let session = &self.connection.session;
+        let method = self.connection.options.read_method;
         let read = zk::observe_more(session, tree, &missing, method, &self.expected_children).await;
         self.expected_children.clear();
         read
@@ -492,7 +500,7 @@ impl Driver<'_> {
             session,
             lock,
             ..
-        } = &mut *self.link;
+        } = &mut *self.connection;
         let busy = zk::acquire(session, style.unwrap_or(options.lock), &options.owner, wait, lock).await?;
         if busy.is_none()
             && let Err(error) = session.create_agent_directories().await

@@ -48,7 +48,8 @@ impl GitThread {
             .name("git".to_owned())
             .spawn(move || waiting.iter().for_each(|question| question(&mut source)))
             .map_err(|error| Failure::new(format!("cannot start a thread for git: {error}")))?;
-        (self.questions, self.thread) = (Some(questions), Some(thread));
+        self.questions = Some(questions);
+        self.thread = Some(thread);
         Ok(())
     }
 

@@ -8,26 +8,26 @@ use crate::zk::{self, Session, ZkError};
 
 /// Runs an intervention on behalf of the operator `by`.
 ///
-/// An intervention takes no lock. If the session is lost, `link` gets a new session and can no longer be used for
+/// An intervention takes no lock. If the session is lost, `connection` gets a new session and can no longer be used for
 /// operations.
-pub async fn intervene(link: &mut Connection, command: Command, by: &str, now: Timestamp) -> Ending {
+pub async fn intervene(connection: &mut Connection, command: Command, by: &str, now: Timestamp) -> Ending {
     let mut intervention = Intervention::new(command, by, now);
     let mut answer = Answer::Nothing;
     loop {
         answer = match intervention.next(answer) {
             Request::Done(ending) => return *ending,
             Request::Reopen(depth) => {
-                link.must_close = true;
-                match Session::open(&link.options.session).await {
+                connection.must_close = true;
+                match Session::open(&connection.options.session).await {
                     Err(error) => Answer::Failed(error.into()),
                     Ok(session) => {
                         // This drops the old session's client, which asks the server to end it.
-                        link.session = session;
-                        read(&link.session, depth).await
+                        connection.session = session;
+                        read(&connection.session, depth).await
                     }
                 }
             }
-            request => perform(&link.session, request).await,
+            request => perform(&connection.session, request).await,
         };
     }
 }

@@ -27,7 +27,9 @@ impl Prefetch {
         if scope == Scope::default() {
             return None;
         }
-        let (session, wanted, expected) = (session.clone(), scope.clone(), Arc::clone(expected));
+        let session = session.clone();
+        let wanted = scope.clone();
+        let expected = Arc::clone(expected);
         let reading = tokio::spawn(async move {
             let tree = Tree::new(LiveNode::unread());
             zk::observe_more(&session, tree, &wanted, method, &expected)

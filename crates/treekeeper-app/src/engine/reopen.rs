@@ -17,7 +17,8 @@ impl Connection {
     pub(super) async fn reopen(&mut self) -> Result<ClusterReading, Failure> {
         self.must_close = true;
         // The caches were valid only for the lost session.
-        (self.live, self.diff_cache) = (LiveTreeSource::Read, None);
+        self.live = LiveTreeSource::Read;
+        self.diff_cache = None;
         let granted = self.session.timeout();
         let limit = granted * 2 + self.options.session.request_timeout;
         let deadline = Instant::now() + limit;
@@ -45,7 +46,8 @@ impl Connection {
         // This drops the old session's client, which asks the server to end it.
         self.session = Session::open(&options).await?;
         let left = deadline.saturating_duration_since(Instant::now());
-        let (style, candidates) = (self.options.lock, &self.lock.candidates);
+        let style = self.options.lock;
+        let candidates = &self.lock.candidates;
         if !zk::wait_for_departure(&self.session, style, candidates, left).await? {
             return Ok(None);
         }

@@ -54,17 +54,16 @@ impl CommitReader<'_> {
             edits.mounts = written.into_iter().map(edit).enumerate().collect();
         }
         let assembly = Assembly::new(&settings.mounts).revised(edits, self.rules, vault)?;
-        let (listing, bytes) = (
-            Listing::new(listed, &settings.mounts),
-            bytes + self.mirror.take_bytes_below(),
-        );
+        let listing = Listing::new(listed, &settings.mounts);
+        let bytes = bytes + self.mirror.take_bytes_below();
         self.finish(assembly, Arc::new(settings), listing, bytes, None)
     }
 
     /// Returns the tree of the commit, given another commit's tree under the same rules and the files that differ
     /// between them.
     pub fn revise(&mut self, known: &CommitTree, all_changes: &[Changed]) -> Option<CommitTree> {
-        let (assembly, settings) = (known.assembly.as_ref()?, &known.settings);
+        let assembly = known.assembly.as_ref()?;
+        let settings = &known.settings;
         let changes = self.mirror.in_directory(all_changes);
         if changes.iter().any(|it| is_settings_file(&it.entry.name)) {
             return None;
@@ -112,7 +111,8 @@ impl CommitReader<'_> {
             Some(passed) => passed.checks.clone(),
             None => self.checks(&settings).ok()?,
         };
-        let (desired, passed) = (assembly.desired().clone(), passed.map(|it| &it.desired));
+        let desired = assembly.desired().clone();
+        let passed = passed.map(|it| &it.desired);
         let is_valid = checks
             .violations(&desired, passed, &self.rules.secret_names)
             .is_empty();
@@ -167,7 +167,8 @@ impl CommitReader<'_> {
         mounts: &[DeclaredMount],
         changes: &[Changed],
     ) -> Option<BTreeMap<usize, MountEdit>> {
-        let (mut edits, mut with_files) = (BTreeMap::<_, MountEdit>::new(), BTreeSet::new());
+        let mut edits = BTreeMap::<_, MountEdit>::new();
+        let mut with_files = BTreeSet::new();
         let mut entries = BTreeMap::new();
         for (place, declared) in mounts.iter().enumerate() {
             for Changed { entry, how } in changes {

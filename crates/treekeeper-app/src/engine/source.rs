@@ -204,7 +204,8 @@ impl RepositorySource {
     }
 
     fn ask_git(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
-        (self.is_unfetched, self.related) = (false, None);
+        self.is_unfetched = false;
+        self.related = None;
 
         // The tip alone suffices if it is deployed.
         let mut found = None;
@@ -341,7 +342,8 @@ impl RepositorySource {
         let answer = tree.answer();
         // A tree that could not be decrypted is not cached: the key may be available for the next attempt.
         if let Some(known) = self.cache.as_ref().filter(|_| tree.desired.is_decrypted()) {
-            let (revision, rules) = (revision.clone(), Arc::clone(rules));
+            let revision = revision.clone();
+            let rules = Arc::clone(rules);
             self.evicted = known.keep(CachedCommit {
                 revision,
                 path,
@@ -427,8 +429,10 @@ impl RepositorySource {
         rules: &Rules,
         paths: &[&ZnodePath],
     ) -> Option<Vec<SourceFile>> {
-        let (known, limits) = (self.cached_commit(revision, rules)?, self.limits.clone());
-        let (names, listing) = (known.tree.assembly.as_ref()?.writers(paths), &known.tree.listing);
+        let known = self.cached_commit(revision, rules)?;
+        let limits = self.limits.clone();
+        let names = known.tree.assembly.as_ref()?.writers(paths);
+        let listing = &known.tree.listing;
         let entries = names.map(|name| {
             Some(Entry::clone(
                 &listing.files[*listing.places.get(name.as_bytes())?],
@@ -463,7 +467,8 @@ impl RepositorySource {
         revision: &Revision,
         desired: DesiredTree,
         mounts: Vec<DeclaredMount>,
-        (rules, vault): (&Rules, &mut Vault),
+        rules: &Rules,
+        vault: &mut Vault,
     ) -> Result<Result<DesiredTree, Vec<Diagnostic>>, Failure> {
         let limits = self.limits.clone();
         let mut files = CommitFiles::new(self.mirror()?, revision, &limits).in_directories();

@@ -84,7 +84,8 @@ impl BlobCache {
             return;
         };
         if is_object("blob", &entry.id, &self.bytes[start..end]) {
-            (entry.kept, entry.bytes) = (Some(place), Some((end - start) as u64));
+            entry.kept = Some(place);
+            entry.bytes = Some((end - start) as u64);
         }
     }
 
@@ -129,7 +130,8 @@ fn index(bytes: &[u8]) -> HashMap<u64, u32> {
 /// Returns the number of a blob and its size, if a header fits at this offset.
 fn header(bytes: &[u8], at: usize) -> Option<(u64, usize)> {
     let header = bytes.get(at..at + HEADER_BYTES)?;
-    let (number, size) = (header.first_chunk()?, header.last_chunk()?);
+    let number = header.first_chunk()?;
+    let size = header.last_chunk()?;
     Some((u64::from_be_bytes(*number), u32::from_be_bytes(*size) as usize))
 }
 

@@ -28,7 +28,8 @@ impl Mirror {
     pub fn changes(&self, old: &Revision, new: &Revision) -> Option<Vec<Changed>> {
         let arguments = DIFF_TREE.into_iter().chain([old.as_str(), new.as_str(), "--"]);
         let printed = self.git(arguments, Input::Empty).ok()?;
-        let (mut fields, mut changes) = (printed.split(|byte| *byte == 0), Vec::new());
+        let mut fields = printed.split(|byte| *byte == 0);
+        let mut changes = Vec::new();
         while let (Some(record), Some(path)) = (fields.next(), fields.next()) {
             changes.push(parse_record(record, path)?);
         }
@@ -63,7 +64,8 @@ impl Mirror {
         {
             return None;
         }
-        let (mut files, bytes_below) = (WholeFiles::default(), self.bytes_below);
+        let mut files = WholeFiles::default();
+        let bytes_below = self.bytes_below;
         let read = CommitFiles::new(self, revision, limits).read(entries, &mut files);
         self.bytes_below = bytes_below;
         read.ok().map(|()| files.0)

@@ -15,7 +15,8 @@ const HELPER: &str =
 impl GitUrl {
     /// Returns the variables that add [`GitUrl::settings`] to those of the user's environment. They need git 2.31.
     pub(super) fn variables(&self, environment: &Environment, is_redirected: bool) -> Vec<(String, String)> {
-        let (settings, mut variables) = (self.settings(is_redirected), Vec::new());
+        let settings = self.settings(is_redirected);
+        let mut variables = Vec::new();
         let count = environment.get("GIT_CONFIG_COUNT").and_then(OsStr::to_str);
         let first: usize = count.and_then(|count| count.parse().ok()).unwrap_or(0);
         if !settings.is_empty() {

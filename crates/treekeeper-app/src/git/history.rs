@@ -102,7 +102,8 @@ impl Mirror {
         newer: &Revision,
         count: usize,
     ) -> Result<Vec<Revision>, GitError> {
-        let (limit, range) = (format!("--max-count={count}"), format!("{older}..{newer}"));
+        let limit = format!("--max-count={count}");
+        let range = format!("{older}..{newer}");
         let arguments = ["rev-list", "--topo-order", &limit, &range, "--"];
         let output = self.repairing(|mirror| mirror.git(arguments, Input::Empty))?;
         Ok(String::from_utf8_lossy(&output)

@@ -108,7 +108,9 @@ fn parse_entry(line: &[u8], sizes: Sizes) -> Option<Entry> {
     let tab = line.iter().position(|byte| *byte == b'\t')?;
     let mut words = std::str::from_utf8(&line[..tab]).ok()?.split(' ');
     let mut word = || words.next().filter(|word| !word.is_empty());
-    let (mode, _, id) = (word()?, word()?, ObjectId::parse(word()?)?);
+    let mode = word()?;
+    let _ = word()?;
+    let id = ObjectId::parse(word()?)?;
     let kind = kind_of(mode);
     let bytes = match (kind, sizes) {
         (EntryKind::File, Sizes::Wanted) => Some(words.find(|word| !word.is_empty())?.parse().ok()?),

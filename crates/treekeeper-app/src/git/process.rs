@@ -369,7 +369,8 @@ impl Watch {
         sink: &mut dyn FnMut(&[u8]),
         stderr: &mut Vec<u8>,
     ) -> Result<ExitStatus, Stop> {
-        let (mut printed, mut spoke) = (0, Instant::now());
+        let mut printed = 0;
+        let mut spoke = Instant::now();
         process.wait(|event| {
             match event {
                 Event::Stdout(bytes) => {
@@ -382,7 +383,8 @@ impl Watch {
                 Event::Stderr(bytes) => keep_end(stderr, bytes, STDERR_BYTES_MAX),
                 Event::Running => return self.check(spoke.elapsed()),
             }
-            (self.awaited, spoke) = (None, Instant::now());
+            self.awaited = None;
+            spoke = Instant::now();
             Ok(())
         })
     }

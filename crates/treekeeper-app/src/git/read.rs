@@ -89,7 +89,8 @@ impl Mirror {
         let mut files = self.tree_files(entries, limits)?;
         let layers = Layers::of(self.layers.iter().map(|layer| layer.join("/")).collect());
         files.sort_by(|one, other| {
-            let (one, other) = (one.text(), other.text());
+            let one = one.text();
+            let other = other.text();
             let order = layers.rank(one).cmp(&layers.rank(other));
             order.then_with(|| by_layer(one, other))
         });

@@ -90,7 +90,8 @@ impl Refs {
         let exact = self
             .0
             .get(if revision == "HEAD" { REMOTE_HEAD } else { revision });
-        let (branch, tag) = (self.branch(revision), self.0.get(&format!("{TAGS}{revision}")));
+        let branch = self.branch(revision);
+        let tag = self.0.get(&format!("{TAGS}{revision}"));
         match (exact, branch, tag) {
             (Some(id), ..) => Ok(Target::Ref(id.clone())),
             (None, Some(branch), Some(tag)) if branch != tag => Err(GitError::RevisionAmbiguous {
@@ -118,7 +119,8 @@ pub(crate) struct Remote {
 impl Remote {
     /// Parses git's output, skipping invalid lines.
     pub(crate) fn parse(output: &[u8]) -> Remote {
-        let (mut named, mut ids) = (None, BTreeMap::new());
+        let mut named = None;
+        let mut ids = BTreeMap::new();
         let lines = output
             .split(|byte| *byte == b'\n')
             .filter_map(|line| std::str::from_utf8(line).ok());

@@ -166,7 +166,8 @@ impl Mirror {
         if url.transport() == Transport::Local && !Path::new(url.argument()).exists() {
             return Err(GitError::RepositoryMissing { url: url.to_string() });
         }
-        let (mut stdout, arguments) = (Vec::new(), Vec::from_iter(arguments));
+        let mut stdout = Vec::new();
+        let arguments = Vec::from_iter(arguments);
         let invocation = Invocation {
             repository,
             arguments: arguments.iter().map(OsString::from).collect(),

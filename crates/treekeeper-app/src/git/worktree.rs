@@ -114,7 +114,8 @@ impl Snapshot {
 
     /// Returns the committed bytes of a file, whose name is relative to the repository's root.
     pub(super) fn file(&self, name: &Path) -> Result<Vec<u8>, WorktreeError> {
-        let (bare, mut object) = (self.repository(), OsString::from("HEAD:"));
+        let bare = self.repository();
+        let mut object = OsString::from("HEAD:");
         object.push(name);
         output(
             git(&bare)

@@ -78,7 +78,8 @@ impl Client {
     }
 
     async fn attempt(&self, call: Call) -> Result<Response<Bytes>, HttpError> {
-        let (client, mut url) = (self.client_for(&call.address)?, call.address.0.clone());
+        let client = self.client_for(&call.address)?;
+        let mut url = call.address.0.clone();
         let proxy = proxy_for(&call.address).map(|(name, _)| format!(" ({name} is set)"));
         let failed = |error| {
             HttpError::of(

@@ -142,7 +142,8 @@ impl Process {
     }
 
     fn await_exit(&mut self, at_most: Duration, mut meanwhile: impl FnMut()) {
-        let (began, mut nap) = (Instant::now(), NAP_MIN);
+        let began = Instant::now();
+        let mut nap = NAP_MIN;
         while matches!(self.child.try_wait(), Ok(None)) && began.elapsed() < at_most {
             meanwhile();
             thread::sleep(nap);

@@ -174,7 +174,8 @@ mod tests {
     /// Follows a child to its end, and returns its standard output and standard error.
     fn all(script: &str, input: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
         let (mut child, mut pipes) = pipes(script, input);
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+        let mut stdout = Vec::new();
+        let mut stderr = Vec::new();
         while !pipes.are_closed() {
             match pipes.next(Duration::from_secs(60)).unwrap() {
                 Event::Stdout(bytes) => stdout.extend_from_slice(bytes),

@@ -20,9 +20,11 @@ const NAMED_MAX: usize = 10;
 
 /// Returns a finding for each configured node, and one for the live nodes that are not configured.
 pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, ZkError> {
-    let (mut findings, mut unlisted, mut listed_nodes) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let mut findings = Vec::new();
+    let mut unlisted = BTreeSet::new();
+    let mut listed_nodes = BTreeSet::new();
     for url in &solr.urls {
-        let node = match Node::ask(solr, url).await {
+        let node = match SolrNode::ask(solr, url).await {
             Ok(node) => node,
             Err(why) => {
                 let fix = if why.contains("with 403") {
@@ -36,7 +38,8 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             }
         };
         let live = session.children(&node.live_nodes(session.chroot())).await?;
-        let (version, zookeeper) = (printable(&node.version), printable(&node.zookeeper));
+        let version = printable(&node.version);
+        let zookeeper = printable(&node.zookeeper);
         findings.push(if node.is_below(session.chroot()) && live.contains(&node.name) {
             unlisted.extend(live);
             Finding::ok(
@@ -119,7 +122,7 @@ async fn query_finding(solr: &Solr, url: &Address, collection: Option<String>) -
 }
 
 /// A Solr node as it describes itself.
-struct Node {
+struct SolrNode {
     name: String,
     version: String,
     failed_cores: Vec<String>,
@@ -129,8 +132,8 @@ struct Node {
     zookeeper: String,
 }
 
-impl Node {
-    async fn ask(solr: &Solr, url: &Address) -> Result<Node, String> {
+impl SolrNode {
+    async fn ask(solr: &Solr, url: &Address) -> Result<SolrNode, String> {
         let of_node = |why| format!("{url} {why}");
         let failed = core_status(solr, url, REQUEST_MAX).await?;
         let collections = solr
@@ -142,7 +145,7 @@ impl Node {
         let response = solr.get(url, "/admin/info/system", &[], REQUEST_MAX).await?;
         let system = response.body().map_err(of_node)?;
         let text = |value: &serde_json::Value| value.as_str().unwrap_or("unknown").to_owned();
-        Ok(Node {
+        Ok(SolrNode {
             collection: listing["collections"][0].as_str().map(str::to_owned),
             failed_cores: failed.into_keys().collect(),
             name: text(&system["node"]),

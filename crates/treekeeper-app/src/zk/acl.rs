@@ -252,7 +252,8 @@ mod tests {
     #[test]
     fn a_new_znode_takes_after_the_nearest_one_that_is_there() {
         let path = |text| ZnodePath::parse(text).unwrap();
-        let (root, app) = (acls(&["world:anyone:r"]), acls(&["digest:app:x:cdrwa"]));
+        let root = acls(&["world:anyone:r"]);
+        let app = acls(&["digest:app:x:cdrwa"]);
         let new = NewAcls {
             own: root.clone(),
             of_hosts: root.clone(),

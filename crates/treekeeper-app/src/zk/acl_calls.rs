@@ -36,7 +36,8 @@ pub async fn found_acls(session: &Session, paths: &[ZnodePath]) -> Result<Vec<Fo
         session.repeat("reading the ACL of", group[0].as_str(), read)
     });
     let mut groups = stream::iter(groups).buffered(2);
-    let (mut found, mut known) = (Vec::with_capacity(paths.len()), BTreeSet::<Arc<Acl>>::new());
+    let mut found = Vec::with_capacity(paths.len());
+    let mut known = BTreeSet::<Arc<Acl>>::new();
     while let Some(group) = groups.try_next().await? {
         session.progress().advance(group.len());
         for mut answer in group {
@@ -66,7 +67,8 @@ pub async fn read_acls(session: &Session, paths: &[ZnodePath]) -> Result<BTreeMa
 pub(super) async fn set_acls(session: &Session, calls: &[SetAcl]) -> Vec<ZkReply> {
     let deadline = Instant::now() + session.request_timeout;
     let set = async |call: &SetAcl| {
-        let (path, acl) = (call.path.as_str(), wire_acl(&session.ruled_acl(&call.acl)));
+        let path = call.path.as_str();
+        let acl = wire_acl(&session.ruled_acl(&call.acl));
         let reply = session.client.set_acl(path, &acl, call.version);
         match session.once("setting the ACL of", path, deadline, reply).await {
             Ok(Ok(_)) => ZkReply::Done,
@@ -104,7 +106,8 @@ pub async fn survey(session: &Session, scope: Scope) -> Result<Survey, ZkError> 
         .into_iter()
         .filter(|path| !covered.covers(path))
         .collect();
-    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
     let outside = observe_more(
         session,
         empty,

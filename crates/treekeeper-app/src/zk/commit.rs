@@ -38,7 +38,8 @@ pub async fn commit(
         }
     };
     let mut pipeline = Pipeline::new(Arc::clone(commitment));
-    let (mut in_flight, guards) = (FuturesOrdered::new(), Guards::new(session, plan));
+    let mut in_flight = FuturesOrdered::new();
+    let guards = Guards::new(session, plan);
     loop {
         if halt.is_cancelled() {
             pipeline.halt();

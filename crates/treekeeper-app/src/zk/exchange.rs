@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
 use treekeeper_core::exchange::{
-    Created, Delivery, Exchange, Found, Kind, Mode, Multi, Need, NewNode, Read, Step, Write, ZkReply,
+    Created, Delivery, Exchange, ExchangeStep, Found, Kind, Mode, Multi, Need, NewNode, Read, Write, ZkReply,
     ZkRequest,
 };
 use treekeeper_core::model::acl::Acl;
@@ -36,27 +36,29 @@ impl Session {
     /// A lost session, the request deadline, a refusal by the server.
     pub(super) async fn run<E: Exchange>(&self, exchange: &mut E) -> Result<E::Output, ZkError> {
         let origin = Instant::now();
-        let mut heard = ZkReply::Nothing;
+        let mut reply = ZkReply::Nothing;
         loop {
-            heard = match exchange.next(heard, origin.elapsed()) {
-                Step::End(end) => return end.map_err(|fault| self.error_of(fault)),
-                Step::Ask(ask, Delivery::Repeat) => self.repeat_ask(&ask).await?,
-                Step::Ask(ask, Delivery::Try) => match self.repeat_ask(&ask).await {
-                    Ok(heard) => heard,
+            reply = match exchange.next(reply, origin.elapsed()) {
+                ExchangeStep::End(end) => return end.map_err(|fault| self.error_of(fault)),
+                ExchangeStep::Ask(ask, Delivery::Repeat) => self.repeat_ask(&ask).await?,
+                ExchangeStep::Ask(ask, Delivery::Try) => match self.repeat_ask(&ask).await {
+                    Ok(reply) => reply,
                     Err(error) => ZkReply::Lost(error.to_string()),
                 },
-                Step::Ask(ask, Delivery::Once { deadline }) => {
+                ExchangeStep::Ask(ask, Delivery::Once { deadline }) => {
                     self.ask_until(&ask, origin + deadline).await?
                 }
-                Step::Observe(scope, Need::Permitted) => {
+                ExchangeStep::Observe(scope, Need::Permitted) => {
                     ZkReply::Tree(Box::new(observe_past_denials(self, &scope).await?))
                 }
-                Step::Observe(scope, need) => match observe(self, &scope, ReadMethod::Batched).await {
-                    Ok(tree) => ZkReply::Tree(Box::new(tree)),
-                    Err(error) if need == Need::May => ZkReply::Lost(error.to_string()),
-                    Err(error) => return Err(error),
-                },
-                Step::Wait { at_most, watched } => {
+                ExchangeStep::Observe(scope, need) => {
+                    match observe(self, &scope, ReadMethod::Batched).await {
+                        Ok(tree) => ZkReply::Tree(Box::new(tree)),
+                        Err(error) if need == Need::May => ZkReply::Lost(error.to_string()),
+                        Err(error) => return Err(error),
+                    }
+                }
+                ExchangeStep::Wait { at_most, watched } => {
                     self.wait(at_most, watched.as_deref()).await?;
                     ZkReply::Nothing
                 }
@@ -74,7 +76,7 @@ impl Session {
     pub(super) async fn ask_until(&self, ask: &ZkRequest, deadline: Instant) -> Result<ZkReply, ZkError> {
         let (action, path) = ask.subject();
         match self.once(action, path, deadline, self.attempt(ask)).await? {
-            Ok(heard) => Ok(heard),
+            Ok(reply) => Ok(reply),
             Err(error) if self.client.has_ended() => {
                 Err(ZkError::SessionLost(format!("{}: {error}", about(action, path))))
             }
@@ -92,10 +94,10 @@ impl Session {
             },
             ZkRequest::Stat(path) => {
                 let found = self.client.exists(path.as_str()).await;
-                let heard = |found: Option<treekeeper_zookeeper::Stat>| {
+                let reply = |found: Option<treekeeper_zookeeper::Stat>| {
                     ZkReply::Stat(found.as_ref().map(stat_of), self.id())
                 };
-                certain(found.map(heard))
+                certain(found.map(reply))
             }
             ZkRequest::Create(node) => certain(self.create_znode(node).await.map(ZkReply::Created)),
             ZkRequest::Delete(path) => certain(
@@ -243,7 +245,8 @@ impl Session {
             writer.only_on(connection);
         }
         // Neighboring creates usually share their ACL.
-        let (mut last, mut converted) = (None, Vec::new());
+        let mut last = None;
+        let mut converted = Vec::new();
         for write in multi.writes() {
             match write {
                 Write::Check(path, version) => writer.check(path.as_str(), version.0),

@@ -94,7 +94,8 @@ impl<'a> Guards<'a> {
             .unwrap_or_else(PoisonError::into_inner)
             .push(guard.clone());
         // The delete proves that the guard can be removed again.
-        let (mut writer, open) = (MultiWrite::new(&self.session.client), wire_acl(&Acl::open()));
+        let mut writer = MultiWrite::new(&self.session.client);
+        let open = wire_acl(&Acl::open());
         writer.create(guard.as_str(), None, &open, CreateMode::Ephemeral);
         writer.delete(guard.as_str(), -1);
         writer.create(guard.as_str(), None, &open, CreateMode::Ephemeral);

@@ -34,7 +34,8 @@ pub struct OwnZnode {
 /// # Errors
 /// Too many znodes, a lost session, the request deadline.
 pub async fn own_znodes(session: &Session, hosts: &ZnodePath) -> Result<Vec<OwnZnode>, ZkError> {
-    let (mut found, mut level) = (Vec::new(), HardeningArea::roots(hosts));
+    let mut found = Vec::new();
+    let mut level = HardeningArea::roots(hosts);
     while !level.is_empty() {
         if found.len() + level.len() > ZNODES_MAX {
             return Err(ZkError::Other {
@@ -103,10 +104,8 @@ pub async fn is_reader(session: &Session) -> bool {
 /// # Errors
 /// An ACL that the server rejects, NoAuth, a lost session.
 pub async fn probe_acl(session: &Session, parent: &ZnodePath, acl: &Acl) -> Result<bool, ZkError> {
-    let (path, acl) = (
-        parent.join(&format!("probe-{:x}", session.id())),
-        wire_acl(&session.ruled_acl(acl)),
-    );
+    let path = parent.join(&format!("probe-{:x}", session.id()));
+    let acl = wire_acl(&session.ruled_acl(acl));
     let path = path.as_str();
     let probe = async || {
         match session
@@ -141,7 +140,8 @@ pub async fn harden(session: &Session, changes: &[(&OwnZnode, Acl)]) -> Result<(
 }
 
 async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<(), ZkError> {
-    let (path, acl) = (znode.path.as_str(), wire_acl(&session.ruled_acl(acl)));
+    let path = znode.path.as_str();
+    let acl = wire_acl(&session.ruled_acl(acl));
     let read = || session.repeat("reading", path, || session.client.get_data(path));
     // The ACL of a backup part of format 1 is the saved one, which must move into its data first.
     if let (HardeningArea::Copies, Some(saved), Some(name)) =
@@ -156,7 +156,7 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
                 ..name
             }
             .path();
-            return replace(session, (path, stat.version), (new.as_str(), &data, &acl)).await;
+            return replace(session, path, stat.version, new.as_str(), &data, &acl).await;
         }
     }
     let set = async || match session.client.set_acl(path, &acl, znode.stat.aversion).await {
@@ -167,7 +167,7 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
         // The znode was created by an agent that could not name the syncers in its ACL.
         Err(ZkError::Denied { .. }) if znode.is_entry_of_an_agent() => {
             let (data, stat) = read().await?;
-            replace(session, (path, stat.version), (path, &data, &acl)).await
+            replace(session, path, stat.version, path, &data, &acl).await
         }
         set => set,
     }
@@ -176,8 +176,11 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
 /// Deletes a znode and creates another in one transaction, which is sent once.
 async fn replace(
     session: &Session,
-    (old, version): (&str, i32),
-    (new, data, acl): (&str, &[u8], &[treekeeper_zookeeper::Acl]),
+    old: &str,
+    version: i32,
+    new: &str,
+    data: &[u8],
+    acl: &[treekeeper_zookeeper::Acl],
 ) -> Result<(), ZkError> {
     let mut writer = MultiWrite::new(&session.client);
     writer.delete(old, version);

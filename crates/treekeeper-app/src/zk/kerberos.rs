@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use treekeeper_core::model::printable;
 use treekeeper_gssapi::{Client, Error, Target, discard_tickets};
-use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, Step};
+use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, SaslStep};
 
 use crate::progress::NOTE;
 
@@ -120,11 +120,12 @@ impl Exchange {
         if let Some(keytab) = &self.kerberos.keytab {
             discard_tickets(self.kerberos.principal.as_deref(), keytab);
         }
-        (self.client, self.has_stale_tickets) = (None, false);
+        self.client = None;
+        self.has_stale_tickets = false;
     }
 
     /// Logs the first ticket after the KDC could not be reached.
-    fn note_kdc(&self, step: &Result<Step, Error>) {
+    fn note_kdc(&self, step: &Result<SaslStep, Error>) {
         let mut waiting = WITHOUT_KDC.lock().unwrap_or_else(PoisonError::into_inner);
         let place = waiting.iter().position(|it| *it == self.kerberos);
         match (step, place) {
@@ -137,7 +138,7 @@ impl Exchange {
         }
     }
 
-    fn answer(&mut self, challenge: &[u8]) -> Result<Step, Error> {
+    fn answer(&mut self, challenge: &[u8]) -> Result<SaslStep, Error> {
         let client = match &mut self.client {
             Some(client) => client,
             none => none.insert(self.kerberos.client()?),
@@ -145,11 +146,11 @@ impl Exchange {
         if !self.is_established {
             let (token, is_established) = client.step(&self.target, challenge)?;
             self.is_established = is_established;
-            return Ok(Step::Respond(token));
+            return Ok(SaslStep::Respond(token));
         }
         match client.verify(challenge)?[..] {
             [layers, _, _, _] if layers & NO_LAYER != 0 => {
-                Ok(Step::Finish(client.sign(&[NO_LAYER, 0, 0, 0])?))
+                Ok(SaslStep::Finish(client.sign(&[NO_LAYER, 0, 0, 0])?))
             }
             _ => Err(Error::Other(
                 "the server requires a SASL security layer".to_owned(),
@@ -159,7 +160,7 @@ impl Exchange {
 }
 
 impl Login for Exchange {
-    fn step(&mut self, challenge: &[u8]) -> Result<Step, SaslError> {
+    fn step(&mut self, challenge: &[u8]) -> Result<SaslStep, SaslError> {
         if self.has_stale_tickets {
             self.discard_tickets();
         }

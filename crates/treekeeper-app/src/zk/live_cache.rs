@@ -51,7 +51,8 @@ impl LiveCache {
     /// # Errors
     /// A lost session, the request deadline.
     pub async fn sweep(&mut self, session: &Session) -> Result<bool, ZkError> {
-        let (next, zxid) = (self.sweep.0, session.client.last_zxid());
+        let next = self.sweep.0;
+        let zxid = session.client.last_zxid();
         if next == 0 && std::mem::replace(&mut self.sweep.1, zxid) == zxid {
             return Ok(false);
         }

@@ -97,10 +97,8 @@ impl SessionOptions {
     pub(super) fn own_identity(&self) -> Option<Identity> {
         match self.credentials.as_ref()? {
             Credentials::Digest(both) => {
-                let (user, hash) = (
-                    both.split(':').next()?,
-                    BASE64_STANDARD.encode(Sha1::digest(both)),
-                );
+                let user = both.split(':').next()?;
+                let hash = BASE64_STANDARD.encode(Sha1::digest(both));
                 Some(Identity::new("digest", &format!("{user}:{hash}")))
             }
             Credentials::Sasl(user, _) => Some(Identity::new("sasl", user)),

@@ -162,10 +162,8 @@ pub async fn persistent_watches(session: &Session) -> Result<PersistentWatches, 
 /// # Errors
 /// [`ZkError::LocalSessions`], a lost session, the request deadline.
 pub async fn check_ephemerals(session: &Session) -> Result<(), ZkError> {
-    let (path, acl) = (
-        format!("/treekeeper-doctor-{}/x", uuid::Uuid::new_v4()),
-        Acl::open(),
-    );
+    let path = format!("/treekeeper-doctor-{}/x", uuid::Uuid::new_v4());
+    let acl = Acl::open();
     let request = async || match session
         .client
         .create(&path, b"", &acl, CreateMode::Ephemeral)

@@ -86,7 +86,8 @@ pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<Li
 
 /// Reads `scope`; znodes that may not be read are marked as unread.
 pub(super) async fn observe_past_denials(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
-    let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let tree = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
     observe_more(session, tree, scope, ReadMethod::Batched, &expected).await
 }
 
@@ -152,7 +153,8 @@ async fn finish(
 
 /// Returns a batch with its answers; `None` if it is a multi-read that is to be repeated as single reads.
 async fn ask(session: &Session, batch: Batch) -> Result<(Batch, Option<Vec<ReadAnswer>>), ZkError> {
-    let (client, first) = (&session.client, batch.first_path());
+    let client = &session.client;
+    let first = batch.first_path();
     let answers = if batch.is_one_request {
         session
             .repeat("reading", first, || read_together(client, &batch))

@@ -89,7 +89,8 @@ impl Session {
         if let Ok(opened) = tokio::time::timeout(QUIET_MAX, &mut opening).await {
             return opened;
         }
-        let (connect, limit) = (printable(&options.connect), options.connect_timeout.as_secs());
+        let connect = printable(&options.connect);
+        let limit = options.connect_timeout.as_secs();
         tracing::info!(target: NOTE, "waiting for ZooKeeper at {connect} to respond; timeout {limit} s");
         opening.await
     }

@@ -47,7 +47,8 @@ impl Shared {
     /// `called` is first set.
     fn note(&self, add: impl FnOnce(&mut WatchedChanges)) {
         let mut changes = self.lock();
-        let (was_empty, had_coordination) = (changes.is_empty(), changes.coordination);
+        let was_empty = changes.is_empty();
+        let had_coordination = changes.coordination;
         add(&mut changes);
         if (was_empty && !changes.is_empty()) || (changes.coordination && !had_coordination) {
             self.news.notify_one();

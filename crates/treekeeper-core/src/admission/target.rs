@@ -128,7 +128,8 @@ pub(super) fn promoted(commit: &Revision, evidence: &Evidence) -> Option<SyncTar
     let promotion = facts
         .approval(
             member.stage?,
-            (Grant::Promote, commit),
+            Grant::Promote,
+            commit,
             &evidence.rules.actor,
             evidence.now,
         )
@@ -140,7 +141,7 @@ pub(super) fn promoted(commit: &Revision, evidence: &Evidence) -> Option<SyncTar
         .iter_mut()
         .filter(|other| other.stage == member.stage)
     {
-        Arc::make_mut(&mut other.standing.ledger).approve(promotion.clone());
+        Arc::make_mut(&mut other.health.ledger).approve(promotion.clone());
     }
     after.sync_target(after.member(&member.name)?, Some(commit), evidence.now)
 }

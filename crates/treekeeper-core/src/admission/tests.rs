@@ -96,7 +96,7 @@ fn evidence() -> Evidence {
             stage: Some(0),
             ..Member::default()
         };
-        member.standing.ledger = Arc::new(Ledger {
+        member.health.ledger = Arc::new(Ledger {
             current: Some(commit('1')),
             ..Ledger::default()
         });

@@ -174,7 +174,8 @@ static APPLICATIONS: [Application; 16] = [
 
 /// Returns the applications that have this znode as their home.
 pub(super) fn at_home(tree: &LiveTree, id: NodeId) -> impl Iterator<Item = &'static Application> {
-    let (is_root, name) = (id == tree.root(), tree.name(id));
+    let is_root = id == tree.root();
+    let name = tree.name(id);
     let fits = move |(at, paths): &(At, &str)| {
         let is_at = match at {
             Anywhere => true,

@@ -50,7 +50,8 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         System::Patroni => vec![(path.to_owned(), Format::Json, "json")],
         _ => Vec::from_iter(by_name),
     };
-    let (mut rules, mut unchecked) = (Vec::new(), Vec::new());
+    let mut rules = Vec::new();
+    let mut unchecked = Vec::new();
     for (glob, format, name) in candidates {
         let is_directory = |id: &NodeId| tree.content(*id).data.is_empty() && !tree.children(*id).is_empty();
         let mut found = Glob::parse(&glob).map(|glob| glob.find(tree)).unwrap_or_default();

@@ -142,11 +142,9 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
         .to_owned();
     for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
         if let Form::Mount(layout) = root.form {
-            let (at, from, layout) = (
-                quoted(root.path.as_str()),
-                quoted(place),
-                quoted(layout.into_str()),
-            );
+            let at = quoted(root.path.as_str());
+            let from = quoted(place);
+            let layout = quoted(layout.into_str());
             let _ = write!(text, "\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n");
             text += &mount_options(root);
         }
@@ -172,7 +170,8 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
         );
     }
     for rule in roots.iter().flat_map(|root| &root.validate) {
-        let (glob, format) = (quoted(&rule.glob), rule.format);
+        let glob = quoted(&rule.glob);
+        let format = rule.format;
         let _ = write!(text, "\n[[validate]]\npaths = [{glob}]\nformat = \"{format}\"\n");
         if !rule.exclude.is_empty() {
             let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));

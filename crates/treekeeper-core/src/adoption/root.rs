@@ -192,11 +192,14 @@ impl AdoptedSubtree {
 
     /// Notes secrets and runtime state, and returns the znodes that are left out.
     fn sort_out(&mut self, tree: &LiveTree, top: NodeId, adopter: &Adopter<'_>) -> Vec<NodeId> {
-        let (mut left_out, mut sequences) = (Vec::new(), BTreeSet::new());
-        let (mut waiting, names) = (vec![top], &adopter.rules.secret_names);
+        let mut left_out = Vec::new();
+        let mut sequences = BTreeSet::new();
+        let mut waiting = vec![top];
+        let names = &adopter.rules.secret_names;
         let is_unknown = self.system == System::Other && !unknown::is_of_zc_zk(tree, top);
         while let Some(id) = waiting.pop() {
-            let (node, path) = (tree.content(id), tree.path(id));
+            let node = tree.content(id);
+            let path = tree.path(id);
             let is_secret = || {
                 let data_at = |other: &ZnodePath| tree.find(other).map(|id| &tree.content(id).data[..]);
                 has_secrets(&path, &node.data, names)
@@ -240,7 +243,8 @@ impl AdoptedSubtree {
         if self.system == System::Spring {
             let printed = print_leaves(tree, top, &rules.layer_limits);
             if printed.left_out.is_empty() && !printed.text.is_empty() {
-                (self.form, self.files) = (Form::Mount(Layout::Leaves), one_file(printed.text));
+                self.form = Form::Mount(Layout::Leaves);
+                self.files = one_file(printed.text);
                 return Ok(());
             }
         }
@@ -252,7 +256,8 @@ impl AdoptedSubtree {
         {
             let exported = export(tree, top, &PrintOptions::default(), &rules.parse_limits);
             if exported.left_out.is_empty() {
-                (self.form, self.files) = (Form::TreeFile, one_file(exported.text));
+                self.form = Form::TreeFile;
+                self.files = one_file(exported.text);
                 return Ok(());
             }
         }

@@ -122,7 +122,8 @@ impl Roles<'_> {
 
     /// Divides the tree, which must have its data.
     pub fn divide(&self) -> SurveyResult {
-        let (tree, mut division) = (self.tree, SurveyResult::default());
+        let tree = self.tree;
+        let mut division = SurveyResult::default();
         for id in tree.children(tree.root()) {
             let path = tree.path(id);
             if !path.is_reserved() {
@@ -147,7 +148,8 @@ impl Roles<'_> {
     }
 
     fn add_home(&mut self, home: NodeId, applications: &[&'static Application]) {
-        let (tree, is_root) = (self.tree, home == self.tree.root());
+        let tree = self.tree;
+        let is_root = home == self.tree.root();
         let has = |system| applications.iter().any(|it| it.system == system);
         let is_managed = applications.iter().any(|it| std::ptr::eq(*it, &TREEKEEPER));
         if !is_root && (is_managed || applications.iter().all(|it| it.system == System::Other)) {
@@ -211,7 +213,8 @@ impl Roles<'_> {
     }
 
     fn divide_at(&self, id: NodeId, division: &mut SurveyResult) {
-        let (tree, path) = (self.tree, self.tree.path(id));
+        let tree = self.tree;
+        let path = self.tree.path(id);
         let system = match self.roles.get(&id) {
             Some(Role::State(reason)) => return division.skipped.push(Skipped::new(&path, reason)),
             Some(Role::Mixed(reason))
@@ -242,8 +245,10 @@ impl Roles<'_> {
 
     /// Divides the children of a znode that no mount may own, since applications create znodes in it.
     fn divide_below(&self, id: NodeId, reason: Option<&str>, division: &mut SurveyResult) {
-        let (tree, path) = (self.tree, self.tree.path(id));
-        let (candidates, skipped) = (division.candidates.len(), division.skipped.len());
+        let tree = self.tree;
+        let path = self.tree.path(id);
+        let candidates = division.candidates.len();
+        let skipped = division.skipped.len();
         tree.children(id)
             .for_each(|child| self.divide_at(child, division));
         let rows = &division.skipped[skipped..];

@@ -73,12 +73,12 @@ pub(super) async fn admit<S: Service>(
     let settled = async {
         let clearance = admitting.settle(run).await;
         // A daemon must be elected again after it has lost its session.
-        if clearance.is_ok() || run.link.is_usable() || trigger.is_served() {
+        if clearance.is_ok() || run.connection.is_usable() || trigger.is_served() {
             return clearance;
         }
 
         // An operation survives the loss of its session, and so does its admission.
-        *run.link = service.connect().await?;
+        *run.connection = service.connect().await?;
         admitting.settle(run).await
     };
     let settled = service.runtime().until_cancelled(cancel, settled).await;
@@ -93,11 +93,11 @@ impl<S: Service> Admitting<'_, S> {
     async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
         // A rollback must also work without the history.
         let history = match self.request.intent {
-            Intent::Rollback => run.link.session().history().await.unwrap_or_default(),
+            Intent::Rollback => run.connection.session().history().await.unwrap_or_default(),
             Intent::Deploy | Intent::Repair => Vec::new(),
         };
 
-        let mut evidence = self.read(run.link.session()).await?;
+        let mut evidence = self.read(run.connection.session()).await?;
         let mut performed = Vec::new();
         loop {
             let decision = admission::decide(self.request, self.trigger, &evidence);
@@ -157,7 +157,8 @@ impl<S: Service> Admitting<'_, S> {
             Write::ApplyStop(stop) => {
                 // If the session is lost now, the stop may have been applied.
                 self.written.stop = Some(StopResult::Applied);
-                let result = fleet_stop::apply(self.service, (cluster, &stop), run.link, run.cancel).await?;
+                let result =
+                    fleet_stop::apply(self.service, cluster, &stop, run.connection, run.cancel).await?;
                 written.stop.get_or_insert(result);
             }
             Write::ClaimTurn(commit) => {
@@ -167,16 +168,16 @@ impl<S: Service> Admitting<'_, S> {
                 written.turn = Some(turn::claim(self.service, Arc::make_mut(facts), cluster, &commit).await);
             }
             Write::LeaveStage => {
-                ledger::update(run.link.session(), |ledger, _| ledger.stage = None).await?;
+                ledger::update(run.connection.session(), |ledger, _| ledger.stage = None).await?;
             }
             Write::StoreLedger {
                 admitted,
                 may_lift_stop,
             } => {
-                let session = run.link.session();
+                let session = run.connection.session();
                 let stored = ledger::update(session, |ledger, reading| {
                     if may_lift_stop && let Some(watch) = &rules.watch {
-                        ledger.note_failed_hosts(reading, (&rules.hosts, watch), session.time());
+                        ledger.note_failed_hosts(reading, &rules.hosts, watch, session.time());
                     }
                     if let Some(stage) = &rules.stage {
                         ledger.admit(stage, admitted.as_ref());

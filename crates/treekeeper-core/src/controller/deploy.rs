@@ -62,7 +62,7 @@ pub async fn sync<S: Service>(
     if let Some(stage) = &rules.stage
         && (request.mode == Mode::Apply || matches!(trigger, Trigger::LeaderPoll(_)))
     {
-        let session = run.link.session();
+        let session = run.connection.session();
         if let Err(why) = note_files(session, &stage.cluster, trigger, &clearance, &receipt).await {
             receipt
                 .warnings
@@ -82,14 +82,14 @@ pub async fn sync<S: Service>(
     if !trigger.is_poll()
         && let Some(watch) = Watch::of(service, run.cancel)
     {
-        Box::pin(watch.conclude(run.link, &mut receipt)).await;
+        Box::pin(watch.conclude(run.connection, &mut receipt)).await;
     }
     Ok(receipt)
 }
 
 /// Runs an admitted rollback with its steps, and warns if its target has failed anywhere.
 async fn roll_back<S: Service>(service: &S, task: Task<'_>, run: &mut Run<'_, S>) -> Receipt {
-    let session = run.link.session().clone();
+    let session = run.connection.session().clone();
     let verdicts = verdicts(service, &session, run.cancel);
     let (mut receipt, verdicts) = join(operate(service, task, Backlog::Run, run), verdicts).await;
 
@@ -151,7 +151,7 @@ async fn note_files(
     let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
     if error.is_some() || is_cleared {
         let note = |ledger: &mut Ledger, _: &_| {
-            ledger.note_files((cluster, commit), error.map(String::as_str), session.time())
+            ledger.note_files(cluster, commit, error.map(String::as_str), session.time())
         };
         ledger::update(session, note).await?;
     }
@@ -176,7 +176,7 @@ async fn verdicts<S: Service>(service: &S, session: &Session<S>, cancel: &Cancel
             .runtime()
             .until_cancelled(cancel, records::read(session))
             .await;
-        let standing = ClusterHealth {
+        let health = ClusterHealth {
             ledger: stored
                 .and_then(|read| read.ok()?.ledger.known().ok()?.clone())
                 .unwrap_or_default(),
@@ -184,7 +184,7 @@ async fn verdicts<S: Service>(service: &S, session: &Session<S>, cancel: &Cancel
         };
         vec![Member {
             name: "this cluster".to_owned(),
-            standing,
+            health,
             ..Member::default()
         }]
     };

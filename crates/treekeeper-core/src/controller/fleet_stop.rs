@@ -16,7 +16,7 @@ use crate::model::fleet_stop::FleetStop;
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
 
-/// The most clusters that [`look`] connects to, since all clusters of a large fleet may return at once.
+/// The most clusters that [`poll`] connects to, since all clusters of a large fleet may return at once.
 const LOOKED_AT_MAX: usize = 8;
 /// How long a cluster may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
@@ -27,10 +27,10 @@ pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .
     others.retain(|it| it.name != *name);
     others.sort_by_key(|it| it.unavailable.is_none());
     let reads = others.iter().take(LOOKED_AT_MAX).map(async |other| {
-        if let Ok(link) = service.connect_to(&other.name).await {
-            let read = promoter.read_records(&other.name, link.session());
+        if let Ok(connection) = service.connect_to(&other.name).await {
+            let read = promoter.read_records(&other.name, connection.session());
             service.runtime().within(ANSWER_MAX, read).await;
-            link.close().await;
+            connection.close().await;
         }
     });
     join_all(reads).await;
@@ -42,12 +42,13 @@ pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .
 /// Fails if the stop or its record cannot be written. No sync may follow in that case.
 pub(super) async fn apply<S: Service>(
     service: &S,
-    (cluster, stop): (&str, &FleetStop),
-    link: &mut S::Connection,
+    cluster: &str,
+    stop: &FleetStop,
+    connection: &mut S::Connection,
     cancel: &Cancel<S>,
 ) -> Result<StopResult, Problem> {
     // An operator may have stopped and resumed the cluster since the facts were read.
-    let records = records::read(link.session()).await?;
+    let records = records::read(connection.session()).await?;
     let stored = records.pauses.known()?;
     if !stop.is_after(stored.stops.iter().find(|it| it.names(cluster))) {
         return Ok(StopResult::Obsolete);
@@ -63,7 +64,7 @@ pub(super) async fn apply<S: Service>(
         .unwrap_or("requested for several clusters at once".to_owned());
     let ending = service
         .acting(&request, None)
-        .intervene(link, Command::Stop { reason: Some(reason) }, cancel)
+        .intervene(connection, Command::Stop { reason: Some(reason) }, cancel)
         .await;
     if !matches!(ending, Ending::Stopped { .. }) {
         let why = Conclusion::of_intervention(&ending, &[]).result;
@@ -75,7 +76,7 @@ pub(super) async fn apply<S: Service>(
         clusters: vec![cluster.to_owned()],
         ..stop.clone()
     };
-    pauses::update(link.session(), |stored| stored.with_stop(applied.clone()))
+    pauses::update(connection.session(), |stored| stored.with_stop(applied.clone()))
         .await
         .map(|_| StopResult::Applied)
 }

@@ -39,7 +39,7 @@ pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Bac
 /// Runs the follow-up steps of a forced sync, after clearing an earlier failure of its commit.
 pub(super) async fn finish_forced<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_, S>) {
     if has_follow_up(service, receipt, run)
-        && let Err(problem) = forgive(run.link.session(), receipt).await
+        && let Err(problem) = forgive(run.connection.session(), receipt).await
     {
         service.remember(receipt);
         receipt.follow_up.end = FollowUpEnd::Owed(format!("cannot lift the commit's failure: {problem}"));
@@ -53,7 +53,7 @@ async fn follow_up<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_,
     if has_follow_up(service, receipt, run) {
         let steps = Steps {
             service,
-            session: run.link.session(),
+            session: run.connection.session(),
             updates: run.updates,
             cancel: run.cancel,
         };
@@ -62,7 +62,7 @@ async fn follow_up<S: Service>(service: &S, receipt: &mut Receipt, run: &Run<'_,
 }
 
 fn has_follow_up<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
-    let is_cut_off = service.runtime().is_cancelled(run.cancel) || !run.link.is_usable();
+    let is_cut_off = service.runtime().is_cancelled(run.cancel) || !run.connection.is_usable();
     let has_ended_badly = matches!(receipt.outcome, Outcome::Unknown(_) | Outcome::LockHeld(_))
         || (!receipt.outcome.is_success() && is_cut_off);
     receipt.follow_up.sync_id.is_some() && !has_ended_badly

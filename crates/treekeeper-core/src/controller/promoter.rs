@@ -86,7 +86,8 @@ impl Promoter {
                     None => drop(state.unread.insert(member.name.clone())),
                 }
             }
-            (state.facts.stages, state.facts.members) = (stages, members);
+            state.facts.stages = stages;
+            state.facts.members = members;
         });
     }
 
@@ -217,7 +218,8 @@ impl Promoter {
         facts: &Facts,
         now: Timestamp,
     ) -> (BTreeMap<String, ClusterDecision>, Option<Timestamp>) {
-        let (views, mut before) = (facts.views(now), self.backlogs());
+        let views = facts.views(now);
+        let mut before = self.backlogs();
         let name = |view: &StageView| facts.stages[view.index].name.clone();
         let after = |view| {
             (
@@ -256,19 +258,20 @@ impl Promoter {
             };
             (member.name.clone(), outlook)
         };
-        let aims = facts.members.iter().map(outlook).collect();
+        let targets = facts.members.iter().map(outlook).collect();
         let expiries = views
             .iter()
             .map(|it| it.decision.expires_at)
             .chain(backlogs.values().map(|it| it.expires_at));
         let expires_at = expiries.flatten().min();
         self.backlogs.set(backlogs);
-        (aims, expires_at)
+        (targets, expires_at)
     }
 
     /// Decides again whenever the facts change or a decision expires. Never returns.
     pub async fn run(&self, runtime: &impl Runtime) {
-        let (mut state, mut starting_since) = (self.state.subscribe(), None);
+        let mut state = self.state.subscribe();
+        let mut starting_since = None;
         let mut last_outline = None;
         loop {
             let (facts, is_starting, configurations) = {
@@ -287,7 +290,7 @@ impl Promoter {
                 continue;
             }
             let now = runtime.time();
-            let (aims, expires_at) = self.decide(&facts, now);
+            let (targets, expires_at) = self.decide(&facts, now);
             let expiry = expires_at.and_then(|at| at.duration_since(now).try_into().ok());
             let sleep = expiry
                 .into_iter()
@@ -297,7 +300,7 @@ impl Promoter {
             // A poll that was deferred waits for the branch, or for the first reading of a new cluster.
             let outline = Some((facts.branch.tip().cloned(), configurations));
             let concerns_all = std::mem::replace(&mut last_outline, outline) != last_outline;
-            for (name, decision) in aims {
+            for (name, decision) in targets {
                 let decision = starting_for.is_none().then_some(decision);
                 self.signal_of(&name)
                     .modify_if(|known| std::mem::replace(known, decision) != *known || concerns_all);

@@ -26,7 +26,7 @@ pub async fn run<S: Service>(
     run: &mut Run<'_, S>,
 ) -> Result<(Receipt, Option<Line>), Problem> {
     // Healing is paused first, so that no daemon reverts the znodes in between.
-    let at = run.link.session().time();
+    let at = run.connection.session().time();
     let until = at.checked_add(PAUSE).unwrap_or(at);
     let pause = Pause {
         hold: Hold::Heal { path: None, until },
@@ -35,7 +35,7 @@ pub async fn run<S: Service>(
         at,
     };
     let paths: Vec<ZnodePath> = restore.znodes.iter().map(|znode| znode.path.clone()).collect();
-    let pausing = pauses::update(run.link.session(), |pauses| {
+    let pausing = pauses::update(run.connection.session(), |pauses| {
         pauses.with_healing_of(&paths, &pause)
     });
     service.runtime().with_cancel_grace(run.cancel, pausing).await?;
@@ -48,7 +48,7 @@ pub async fn run<S: Service>(
         Outcome::InSync | Outcome::Refused(_) | Outcome::LockHeld(_)
     ) && receipt.transactions == 0;
     if is_untouched
-        && let Err(problem) = pauses::update(run.link.session(), |pauses| pauses.without(&pause)).await
+        && let Err(problem) = pauses::update(run.connection.session(), |pauses| pauses.without(&pause)).await
     {
         receipt
             .warnings

@@ -58,7 +58,7 @@ pub async fn run<S: Service>(
         (Target::Revision(id), Some(reviewed)) if reviewed.as_str().starts_with(&id) => {
             (reviewed.to_string(), Vec::new())
         }
-        _ => resolve(&body.target, run.link.session()).await?,
+        _ => resolve(&body.target, run.connection.session()).await?,
     };
     let request = SyncRequest {
         reviewed: body.commit.clone(),
@@ -110,7 +110,8 @@ pub async fn resolve(target: &str, session: &impl ClusterClient) -> Result<(Stri
 async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<EarlierDeployment, Problem> {
     let cluster = session.read_cluster(Depth::Versions).await;
     let recorded = session.history().await;
-    let (cluster, recorded) = (cluster?, recorded?);
+    let cluster = cluster?;
+    let recorded = recorded?;
     let Some(deployed) = cluster.deployed() else {
         return Err(
             Problem::absent("nothing has been deployed yet, so there is nothing to roll back to")

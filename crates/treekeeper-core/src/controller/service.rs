@@ -14,7 +14,7 @@ use crate::action::ActionRequest;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::intervention;
 use crate::model::cluster::{ClusterReading, Meaning, Pin};
-use crate::model::follow_up::{Owed, Step, StepResult};
+use crate::model::follow_up::{FollowUpStep, Owed, StepResult};
 use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 use crate::model::{OnDrift, Revision, ZnodePath};
 use crate::operation::{Event, Receipt, Restore};
@@ -94,7 +94,7 @@ pub trait Service: Clone {
     /// Raises ALL STOP, or writes a lost pin again.
     async fn intervene(
         &self,
-        link: &mut Self::Connection,
+        connection: &mut Self::Connection,
         command: intervention::Command,
         cancel: &Cancel<Self>,
     ) -> intervention::Ending;
@@ -121,7 +121,8 @@ pub trait Service: Clone {
     async fn run_steps(
         &self,
         session: (&Session<Self>, &Self::Updates),
-        owed: (&Owed, &ClusterReading),
+        owed: &Owed,
+        cluster: &ClusterReading,
         receipt: &mut Receipt,
     ) -> Round;
     /// Reloads the skipped Solr replicas that are active again.
@@ -158,7 +159,7 @@ pub enum Task<'a> {
 
 /// The context of a running request: its connection, its progress channel and its cancellation token.
 pub struct Run<'a, S: Service> {
-    pub link: &'a mut S::Connection,
+    pub connection: &'a mut S::Connection,
     pub updates: &'a S::Updates,
     pub cancel: &'a Cancel<S>,
 }
@@ -167,7 +168,7 @@ pub struct Run<'a, S: Service> {
 #[derive(Default)]
 pub struct Round {
     /// Each step, with the progress that it has made.
-    pub results: Vec<(Step, StepResult)>,
+    pub results: Vec<(FollowUpStep, StepResult)>,
     /// Whether a collection that was broken before has loaded.
     pub is_fix: bool,
     pub replicas: ReplicaChanges,
@@ -188,7 +189,7 @@ impl Round {
         let results = reloads
             .results
             .into_iter()
-            .map(|(reload, result)| (Step::Reload(reload), result));
+            .map(|(reload, result)| (FollowUpStep::Reload(reload), result));
         Round {
             results: results.collect(),
             is_fix: reloads.is_fix,

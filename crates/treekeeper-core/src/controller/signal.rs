@@ -161,8 +161,10 @@ mod tests {
 
     #[test]
     fn a_change_wakes_a_receiver_once_and_stays_new_until_it_is_taken() {
-        let (signal, wakes) = (Signal::new(0), Arc::new(Wakes::default()));
-        let (mut receiver, waker) = (signal.subscribe(), Waker::from(Arc::clone(&wakes)));
+        let signal = Signal::new(0);
+        let wakes = Arc::new(Wakes::default());
+        let mut receiver = signal.subscribe();
+        let waker = Waker::from(Arc::clone(&wakes));
         let poll = |receiver: &Receiver<i32>| pin!(receiver.changed()).poll(&mut Context::from_waker(&waker));
         signal.modify_if(|_| false);
         assert_eq!(poll(&receiver), Poll::Pending);

@@ -53,7 +53,8 @@ impl Source {
 
     /// Requests a fetch, and waits for its result.
     pub async fn refresh(&self) -> Fetched {
-        let (number, mut fetched) = (self.request(), self.fetched.subscribe());
+        let number = self.request();
+        let mut fetched = self.fetched.subscribe();
         while fetched.take().answered < number {
             fetched.changed().await;
         }
@@ -77,9 +78,11 @@ impl Source {
         fetch: impl Fn(Option<Revision>) -> F,
         cancel: &R::Cancel,
     ) {
-        let (mut requests, mut retry) = (self.requests.subscribe(), FETCH_PAUSE);
+        let mut requests = self.requests.subscribe();
+        let mut retry = FETCH_PAUSE;
         while !runtime.is_cancelled(cancel) {
-            let (began, mut next) = (runtime.now(), self.fetched());
+            let began = runtime.now();
+            let mut next = self.fetched();
             next.answered = *requests.take();
             let result = fetch(next.branch.tip().cloned()).await;
             if runtime.is_cancelled(cancel) {

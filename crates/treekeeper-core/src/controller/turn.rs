@@ -41,18 +41,16 @@ pub async fn claim<S: Service>(
             links.extend(join_all(group.into_iter().map(store)).await.into_iter().flatten());
         }
     }
-    let read = join_all(links.into_iter().map(async |(name, link)| {
-        let stored = records::read(link.session()).await;
-        link.close().await;
+    let read = join_all(links.into_iter().map(async |(name, connection)| {
+        let stored = records::read(connection.session()).await;
+        connection.close().await;
         Some((name, stored.ok()?.ledger.known().ok()?.as_ref()?.turns.clone()))
     }));
     let mut confirmed = 0;
     for (name, turns) in read.await.into_iter().flatten() {
         confirmed += usize::from(turns.contains(&turn));
         for witness in facts.members.iter_mut().filter(|it| it.name == name) {
-            Arc::make_mut(&mut witness.standing.ledger)
-                .turns
-                .clone_from(&turns);
+            Arc::make_mut(&mut witness.health.ledger).turns.clone_from(&turns);
         }
     }
 
@@ -76,8 +74,8 @@ pub async fn release<S: Service>(
     let is_unused = |own: &Ledger, it: &Turn| it.cluster == cluster && own.verdict(&it.commit).is_none();
     let mut witnesses = facts.witnesses(member);
     witnesses.retain(|it| {
-        let mut turns = it.standing.ledger.turns.iter();
-        turns.any(|turn| is_unused(&member.standing.ledger, turn))
+        let mut turns = it.health.ledger.turns.iter();
+        turns.any(|turn| is_unused(&member.health.ledger, turn))
     });
     if witnesses.is_empty() || !session.contenders(service.rules().lock).await.ok()?.is_empty() {
         return None;
@@ -92,7 +90,13 @@ pub async fn release<S: Service>(
         })
     };
     let links = join_all(witnesses.into_iter().map(remove)).await;
-    join_all(links.into_iter().flatten().map(|(_, link)| link.close())).await;
+    join_all(
+        links
+            .into_iter()
+            .flatten()
+            .map(|(_, connection)| connection.close()),
+    )
+    .await;
     Some(())
 }
 
@@ -102,13 +106,13 @@ async fn update<S: Service>(
     witness: &Member,
     change: impl Fn(&mut Ledger),
 ) -> Option<(String, S::Connection)> {
-    let link = service.connect_to(&witness.name).await.ok()?;
-    if ledger::update(link.session(), |ledger, _| change(ledger))
+    let connection = service.connect_to(&witness.name).await.ok()?;
+    if ledger::update(connection.session(), |ledger, _| change(ledger))
         .await
         .is_err()
     {
-        link.close().await;
+        connection.close().await;
         return None;
     }
-    Some((witness.name.clone(), link))
+    Some((witness.name.clone(), connection))
 }

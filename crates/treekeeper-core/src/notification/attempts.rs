@@ -81,7 +81,8 @@ impl DeliveryAttempts {
     pub fn answered(
         &mut self,
         id: &str,
-        (mut outcome, retry_after): (DeliveryOutcome, Duration),
+        mut outcome: DeliveryOutcome,
+        retry_after: Duration,
         now: Duration,
         jitter: f64,
     ) -> DeliveryOutcome {
@@ -111,10 +112,12 @@ mod tests {
 
     #[test]
     fn a_sink_that_fails_is_tried_ever_more_slowly_and_for_ever() {
-        let (mut attempts, mut now, mut pauses) = (DeliveryAttempts::default(), NOW, Vec::new());
+        let mut attempts = DeliveryAttempts::default();
+        let mut now = NOW;
+        let mut pauses = Vec::new();
         for _ in 0..2 * FAILURES_MAX {
             assert_eq!(
-                attempts.answered("a", (DeliveryOutcome::SinkUnavailable, NOW), now, 1.0),
+                attempts.answered("a", DeliveryOutcome::SinkUnavailable, NOW, now, 1.0),
                 DeliveryOutcome::SinkUnavailable
             );
             let again = attempts.due_at("b");
@@ -124,8 +127,8 @@ mod tests {
         assert_eq!(pauses[..4], [1, 2, 4, 8]);
         assert!(pauses[9..].iter().all(|pause| *pause == 300));
         assert!(!attempts.has_begun_to_fail("a"));
-        attempts.answered("a", (DeliveryOutcome::Delivered, NOW), now, 0.0);
-        attempts.answered("b", (DeliveryOutcome::SinkUnavailable, NOW), now, 0.0);
+        attempts.answered("a", DeliveryOutcome::Delivered, NOW, now, 0.0);
+        attempts.answered("b", DeliveryOutcome::SinkUnavailable, NOW, now, 0.0);
         assert!(attempts.has_begun_to_fail("b"));
         assert_eq!(attempts.due_at("b"), now + PAUSE_MIN / 2);
     }
@@ -134,7 +137,7 @@ mod tests {
     fn a_sink_can_ask_for_a_pause_of_an_hour_at_most() {
         let retry_after = |outcome, seconds| {
             let mut attempts = DeliveryAttempts::default();
-            attempts.answered("a", (outcome, Duration::from_secs(seconds)), NOW, 1.0);
+            attempts.answered("a", outcome, Duration::from_secs(seconds), NOW, 1.0);
             attempts.due_at("b").as_secs()
         };
         assert_eq!(
@@ -149,13 +152,13 @@ mod tests {
         let mut attempts = DeliveryAttempts::default();
         for _ in 1..FAILURES_MAX {
             assert_eq!(
-                attempts.answered("a", (DeliveryOutcome::TemporaryFailure, NOW), NOW, 1.0),
+                attempts.answered("a", DeliveryOutcome::TemporaryFailure, NOW, NOW, 1.0),
                 DeliveryOutcome::TemporaryFailure
             );
         }
         assert_eq!((attempts.due_at("a"), attempts.due_at("b")), (PAUSE_MAX, NOW));
         assert_eq!(
-            attempts.answered("a", (DeliveryOutcome::TemporaryFailure, NOW), NOW, 1.0),
+            attempts.answered("a", DeliveryOutcome::TemporaryFailure, NOW, NOW, 1.0),
             DeliveryOutcome::PermanentFailure
         );
     }

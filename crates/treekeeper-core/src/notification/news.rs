@@ -133,7 +133,8 @@ impl NotifiedState {
             let told = self
                 .verdicts
                 .replace(events.iter().map(|it| it.key.clone()).collect());
-            let (latest, failed) = (report.verdict.as_ref().map(|it| it.since), self.failed);
+            let latest = report.verdict.as_ref().map(|it| it.since);
+            let failed = self.failed;
             // Without a record of earlier notifications, older failures are not reported.
             let is_new = |it: &VerdictEvent| match (&told, failed) {
                 (Some(told), _) => !told.contains(&it.key),

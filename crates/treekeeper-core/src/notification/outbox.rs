@@ -91,7 +91,8 @@ impl Outbox {
     pub fn observe(
         &mut self,
         report: &ClusterStatus,
-        (now, nonce): (Timestamp, &str),
+        now: Timestamp,
+        nonce: &str,
         sinks: &[Sink],
     ) -> Observed {
         let before = (self.said.clone(), self.status.clone());

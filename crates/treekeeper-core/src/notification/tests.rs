@@ -60,7 +60,7 @@ fn forge(until: Until) -> Sink {
 
 /// Shows a state to an outbox, takes the messages for this sink out of it, and returns them as lines.
 fn said(outbox: &mut Outbox, sink: &Sink, report: &ClusterStatus) -> String {
-    outbox.observe(report, (now(), "x"), std::slice::from_ref(sink));
+    outbox.observe(report, now(), "x", std::slice::from_ref(sink));
     // The next leader reads the same outbox.
     *outbox = Outbox::read(&outbox.data());
     let mut lines = Vec::new();
@@ -190,9 +190,9 @@ fn only_the_newest_status_of_a_commit_waits() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
     let mut state = report(NEW);
     state.hosts = vec![host("a", true, None)];
-    outbox.observe(&state, (now(), "x"), std::slice::from_ref(&sink));
+    outbox.observe(&state, now(), "x", std::slice::from_ref(&sink));
     state.hosts = vec![host("a", false, None)];
-    outbox.observe(&state, (now(), "x"), std::slice::from_ref(&sink));
+    outbox.observe(&state, now(), "x", std::slice::from_ref(&sink));
     let id = outbox.waiting("forge").next().unwrap().id.clone();
     assert!(outbox.answered("forge", &id));
     assert_eq!(outbox.waiting("forge").next(), None);
@@ -204,7 +204,7 @@ fn the_oldest_messages_go_when_too_many_wait() {
     let mut dropped = 0;
     for number in 0..200 {
         let state = report(if number % 2 == 0 { OLD } else { NEW });
-        match outbox.observe(&state, (now(), "x"), &sinks) {
+        match outbox.observe(&state, now(), "x", &sinks) {
             Observed::News { dropped: more } => dropped += more,
             Observed::Nothing => panic!("another commit is news"),
         }

@@ -26,11 +26,7 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
     let invalid = ledger.rejections.iter().filter_map(|it| match &it.cause {
         Cause::Invalid { reason, at } if Some(&it.cluster) == own => {
             let text = format!("{:.12} failed: {reason}.", it.commit);
-            Some(event(
-                ("invalid", Event::DeploymentFailed),
-                text,
-                (&it.commit, *at),
-            ))
+            Some(event(("invalid", Event::DeploymentFailed), text, &it.commit, *at))
         }
         _ => None,
     });
@@ -45,7 +41,8 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
 }
 
 fn of_verdict(verdict: &Verdict) -> Vec<VerdictEvent<'_>> {
-    let (commit, sentence) = (&verdict.commit, || verdict.sentence() + ".");
+    let commit = &verdict.commit;
+    let sentence = || verdict.sentence() + ".";
     // The outcome to report is not known until the response has finished.
     let has_failed = verdict.state == VerdictState::Failed && !verdict.is_responding();
     let back = verdict.rolled_back_to.as_ref().filter(|_| has_failed);
@@ -65,14 +62,15 @@ fn of_verdict(verdict: &Verdict) -> Vec<VerdictEvent<'_>> {
         (("overdue", Event::VerdictOverdue), verdict.overdue.then(sentence)),
     ];
     all.into_iter()
-        .filter_map(|(kind, text)| Some(event(kind, text?, (commit, verdict.since))))
+        .filter_map(|(kind, text)| Some(event(kind, text?, commit, verdict.since)))
         .collect()
 }
 
 fn event<'a>(
     (kind, event): (&str, Event),
     text: String,
-    (commit, since): (&'a Revision, Timestamp),
+    commit: &'a Revision,
+    since: Timestamp,
 ) -> VerdictEvent<'a> {
     let key = format!("{kind} {commit:.12} {}", since.as_millisecond());
     VerdictEvent {

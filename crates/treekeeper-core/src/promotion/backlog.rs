@@ -36,7 +36,8 @@ impl Backlog {
 
     /// Returns this backlog, updated with the current facts.
     pub fn after(&self, facts: &Facts, view: &StageView, now: Timestamp) -> Backlog {
-        let (branch, stage) = (&facts.branch, &facts.stages[view.index]);
+        let branch = &facts.branch;
+        let stage = &facts.stages[view.index];
         let ages = facts
             .members_of(view.index)
             .filter_map(|it| branch.age(it.current()?));
@@ -59,7 +60,7 @@ impl Backlog {
         let newest = available.keys().filter_map(|it| branch.age(it)).min();
 
         let since = |member: &Member| {
-            let verdicts = &member.standing.ledger.verdicts;
+            let verdicts = &member.health.ledger.verdicts;
             let passed = verdicts
                 .iter()
                 .rfind(|it| it.state == VerdictState::Passed)
@@ -111,11 +112,11 @@ fn owes_verdict(facts: &Facts, view: &StageView, member: &Member) -> bool {
     let Some(commit) = &view.decision.commit else {
         return false;
     };
-    let aim = view
+    let target = view
         .decision
-        .aims
+        .targets
         .get(&member.name)
-        .filter(|aim| aim.commit == *commit);
+        .filter(|target| target.commit == *commit);
     // A cluster that was down has missed the approval with which the others went ahead.
     let is_missed = |wait: &Wait| {
         matches!(wait, Wait::Approval { .. })
@@ -123,8 +124,8 @@ fn owes_verdict(facts: &Facts, view: &StageView, member: &Member) -> bool {
                 .members_of(view.index)
                 .any(|it| it.current() == Some(commit))
     };
-    let is_ordinary = aim
-        .and_then(|aim| aim.wait.as_ref())
+    let is_ordinary = target
+        .and_then(|target| target.wait.as_ref())
         .is_some_and(|wait| wait.is_ordinary() && !is_missed(wait));
     let is_past = member
         .current()

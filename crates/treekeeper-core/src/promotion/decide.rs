@@ -22,7 +22,7 @@ pub struct Decision {
     /// The newest commit that lacks only an approval.
     pub unapproved: Option<Revision>,
     /// The next commit of each cluster. A cluster that stays at its commit has no entry.
-    pub aims: BTreeMap<String, SyncTarget>,
+    pub targets: BTreeMap<String, SyncTarget>,
     /// For each cluster, the later commits that it may not deploy yet, oldest first.
     pub held_back: BTreeMap<String, Vec<SyncTarget>>,
     /// When the decision changes even if the facts do not.
@@ -89,7 +89,7 @@ impl Decision {
     /// Returns the decision for one of the stage's clusters.
     pub fn outlook(&self, cluster: &str) -> ClusterDecision {
         ClusterDecision {
-            next: self.aims.get(cluster).cloned(),
+            next: self.targets.get(cluster).cloned(),
             held_back: self.held_back.get(cluster).cloned().unwrap_or_default(),
             ..ClusterDecision::default()
         }
@@ -112,13 +112,13 @@ impl Facts {
     ) -> Option<SyncTarget> {
         let judge = StageEvaluator::new(self, member.stage?, now);
         let mut decision = judge.decide(Some(&member.name));
-        let aim = decision.aims.remove(&member.name);
+        let target = decision.targets.remove(&member.name);
         let commit = asked
-            .or(aim.as_ref().map(|aim| &aim.commit))
+            .or(target.as_ref().map(|target| &target.commit))
             .or(self.branch.tip())?
             .clone();
-        let wait = match aim.filter(|aim| aim.commit == commit) {
-            Some(aim) => aim.wait,
+        let wait = match target.filter(|target| target.commit == commit) {
+            Some(target) => target.wait,
             None if member.current() == Some(&commit) => None,
             None => Some(judge.refusal(member, &commit, decision.commit.as_ref())),
         };
@@ -160,7 +160,7 @@ impl<'a> StageEvaluator<'a> {
         let branch = &self.facts.branch;
         let owned = self
             .members()
-            .flat_map(|member| member.current().into_iter().chain(&member.standing.applying));
+            .flat_map(|member| member.current().into_iter().chain(&member.health.applying));
         let owned: BTreeSet<&Revision> = owned.collect();
         let held = branch.newest(
             owned
@@ -188,17 +188,17 @@ impl<'a> StageEvaluator<'a> {
             .copied()
             .filter(|it| branch.is_newer(it, commit));
         let unapproved = newer.chain(commit).find(lacks_approval);
-        let mut aims = BTreeMap::new();
+        let mut targets = BTreeMap::new();
         for member in self.members() {
-            aims.extend(
+            targets.extend(
                 self.aim(member, commit, unapproved)
-                    .map(|aim| (member.name.clone(), aim)),
+                    .map(|target| (member.name.clone(), target)),
             );
         }
-        let turn_at = commit.and_then(|commit| self.take_turns(commit, first, &mut aims));
+        let turn_at = commit.and_then(|commit| self.take_turns(commit, first, &mut targets));
         let opens_at = Some(self.stage.calendar.opens_at(self.now)).filter(|at| *at > self.now);
         let held_back = self.members().filter_map(|member| {
-            let next = aims.get(&member.name).map(|aim| &aim.commit);
+            let next = targets.get(&member.name).map(|target| &target.commit);
             let tip = branch
                 .tip()
                 .filter(|tip| Some(*tip) != next && Some(*tip) != member.current())?;
@@ -215,7 +215,7 @@ impl<'a> StageEvaluator<'a> {
             held_back: held_back.collect(),
             commit: commit.cloned(),
             unapproved: unapproved.cloned(),
-            aims,
+            targets,
             expires_at: [kept_until, opens_at, turn_at].into_iter().flatten().min(),
         }
     }
@@ -228,9 +228,7 @@ impl<'a> StageEvaluator<'a> {
             Some(before) => self.passed_in(before),
         };
         all.retain(|commit| branch.is_newer(commit, self.floor));
-        let approvals = self
-            .members()
-            .flat_map(|member| &member.standing.ledger.approvals);
+        let approvals = self.members().flat_map(|member| &member.health.ledger.approvals);
         all.extend(approvals.filter(|it| self.is_valid(it)).map(|it| &it.commit));
         all.sort_by_key(|commit| branch.age(commit));
         all.dedup();
@@ -239,8 +237,9 @@ impl<'a> StageEvaluator<'a> {
 
     /// Returns the commits that the first cluster of an earlier stage has passed.
     fn passed_in(&self, stage: usize) -> Vec<&'a Revision> {
-        let (branch, first) = (&self.facts.branch, self.facts.members_of(stage).next());
-        let verdicts = first.map_or(&[][..], |it| &it.standing.ledger.verdicts);
+        let branch = &self.facts.branch;
+        let first = self.facts.members_of(stage).next();
+        let verdicts = first.map_or(&[][..], |it| &it.health.ledger.verdicts);
         // The branch cannot order a commit that a force push has removed, but the ledger can.
         let is_removed = |commit| {
             branch.age(commit).is_none() && self.members().any(|member| member.current() == Some(commit))
@@ -254,7 +253,7 @@ impl<'a> StageEvaluator<'a> {
 
     /// Returns until when the stage keeps its commit; `None` if the commit has passed, cannot pass, or has timed out.
     fn kept_until(&self, commit: &Revision) -> Option<Timestamp> {
-        let is_new = |member: &&Member| member.standing.ledger.baseline.as_ref() != Some(commit);
+        let is_new = |member: &&Member| member.health.ledger.baseline.as_ref() != Some(commit);
         let is_stuck = |member: &Member| {
             let is_lasting = |wait| !matches!(wait, Wait::Stopped { .. } | Wait::Comparison { .. });
             member.unavailable.is_none()
@@ -294,7 +293,7 @@ impl<'a> StageEvaluator<'a> {
         commit: Option<&Revision>,
         unapproved: Option<&Revision>,
     ) -> Option<SyncTarget> {
-        if let Some(applying) = &member.standing.applying
+        if let Some(applying) = &member.health.applying
             && commit.is_none_or(|commit| !self.facts.branch.is_newer(commit, Some(applying)))
         {
             // The other gates were checked before this sync started.
@@ -390,7 +389,7 @@ impl<'a> StageEvaluator<'a> {
         }
         // The commit had passed when it was approved, but a full ledger may have dropped that verdict since.
         let has_dropped_it = |member: &Member| {
-            let is_full = member.standing.ledger.verdicts.len() >= VERDICTS_MAX;
+            let is_full = member.health.ledger.verdicts.len() >= VERDICTS_MAX;
             is_approved && is_full && member.unavailable.is_none() && member.verdict(commit).is_none()
         };
         let before = self.index.checked_sub(1)?;
@@ -404,7 +403,7 @@ impl<'a> StageEvaluator<'a> {
     }
 
     fn has_grant(&self, member: &Member, commit: &Revision, grant: Grant) -> bool {
-        let mut approvals = member.standing.ledger.approvals.iter();
+        let mut approvals = member.health.ledger.approvals.iter();
         approvals.any(|it| it.commit == *commit && it.grant == grant && self.is_valid(it))
     }
 
@@ -432,37 +431,39 @@ impl<'a> StageEvaluator<'a> {
         &self,
         commit: &Revision,
         first: Option<&str>,
-        aims: &mut BTreeMap<String, SyncTarget>,
+        targets: &mut BTreeMap<String, SyncTarget>,
     ) -> Option<Timestamp> {
         let limit = self.facts.limit(self.members().next()?)?;
         // A cluster without a verdict keeps its turn, however long that takes and even if it cannot be reached.
         let (busy, others): (Vec<&Member>, Vec<_>) =
             self.members().partition(|it| self.facts.holds_turn(it, commit));
         // An approval reaches the clusters one by one, and the clusters that get it later keep their places.
-        let approvals = self.members().flat_map(|it| &it.standing.ledger.approvals);
+        let approvals = self.members().flat_map(|it| &it.health.ledger.approvals);
         let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
         let spreads_until = approved_at.and_then(|at| at.checked_add(APPROVAL_SPREADS).ok());
         let spreads_until = spreads_until.filter(|until| *until > self.now);
         let is_ready = |member: &&Member| {
-            let is_next = |aim: &SyncTarget| spreads_until.is_some() && aim.commit == *commit;
-            aims.get(&member.name)
-                .is_some_and(|aim| aim.wait.is_none() || is_next(aim))
+            let is_next = |target: &SyncTarget| spreads_until.is_some() && target.commit == *commit;
+            targets
+                .get(&member.name)
+                .is_some_and(|target| target.wait.is_none() || is_next(target))
         };
         let mut queue: Vec<&Member> = others.into_iter().filter(is_ready).collect();
         queue.sort_by_key(|member| {
-            let is_hindered = member.unavailable.is_some() || member.standing.trouble.is_some();
+            let is_hindered = member.unavailable.is_some() || member.health.trouble.is_some();
             (
-                member.standing.applying.is_none(),
+                member.health.applying.is_none(),
                 first != Some(&member.name),
                 is_hindered,
             )
         });
         for member in queue.into_iter().skip(limit.saturating_sub(busy.len())) {
-            let aim = aims
+            let target = targets
                 .get_mut(&member.name)
-                .filter(|aim| aim.wait.is_none() && member.standing.applying.is_none());
-            aim.into_iter()
-                .for_each(|aim| aim.wait = Some(Wait::Turn { limit }));
+                .filter(|target| target.wait.is_none() && member.health.applying.is_none());
+            target
+                .into_iter()
+                .for_each(|target| target.wait = Some(Wait::Turn { limit }));
         }
         spreads_until
     }

@@ -47,7 +47,7 @@ pub struct Member {
     /// The index of the cluster's stage.
     pub stage: Option<usize>,
     /// The cluster's state as last read; empty if it was never read.
-    pub standing: ClusterHealth,
+    pub health: ClusterHealth,
     /// Why that state may be outdated or incomplete.
     pub unavailable: Option<Unavailable>,
     /// The stops that the cluster stores; `None` if no server of it has answered yet.
@@ -148,11 +148,11 @@ impl Member {
     /// Returns whether the cluster is stopped, and still has a commit that failed there.
     pub fn is_stopped_by_failure(&self) -> bool {
         let has_failed = self
-            .standing
+            .health
             .ledger
             .current_verdict()
             .is_some_and(|verdict| verdict.state == VerdictState::Failed);
-        has_failed && matches!(self.standing.trouble, Some((ClusterBlocker::Stopped, _)))
+        has_failed && matches!(self.health.trouble, Some((ClusterBlocker::Stopped, _)))
     }
 
     /// Records the state that was observed.
@@ -161,7 +161,7 @@ impl Member {
             .fault()
             .map(|fault| Unavailable::Unreadable(fault.to_string()));
         if let Some(health) = health.partial() {
-            self.standing = health.clone();
+            self.health = health.clone();
         }
     }
 
@@ -184,12 +184,12 @@ impl Member {
 
     /// Returns the cluster's current commit.
     pub fn current(&self) -> Option<&Revision> {
-        self.standing.ledger.current.as_ref()
+        self.health.ledger.current.as_ref()
     }
 
     /// Returns the cluster's verdict on a commit, as last read.
     pub fn verdict(&self, commit: &Revision) -> Option<&Verdict> {
-        self.standing.ledger.verdict(commit)
+        self.health.ledger.verdict(commit)
     }
 
     /// Returns whether the cluster is reachable and the commit has passed there.

@@ -48,8 +48,9 @@ impl Ledger {
                 .only_reports
                 .then_some(OnFailure::Report)
                 .or(on_failure);
-            (verdict.state, verdict.reason, verdict.owed) =
-                (VerdictState::Failed, Some(shortened(reason)), None);
+            verdict.state = VerdictState::Failed;
+            verdict.reason = Some(shortened(reason));
+            verdict.owed = None;
             verdict.watch.responses = (on_failure != Some(OnFailure::Report)).then_some(0);
             verdict.watch.refusal =
                 Some(on_failure.map_or(RefusalResponse::Default, |_| RefusalResponse::Configured));

@@ -111,10 +111,11 @@ impl Facts {
     /// # Errors
     /// Returns the reason if the request is refused.
     pub fn ruling(&self, request: &CommitRequest, now: Timestamp) -> Result<LedgerChange, CommitActionError> {
-        let (commit, stages) = (&request.commit, self.stages_of(request));
+        let commit = &request.commit;
+        let stages = self.stages_of(request);
         let first = stages.first().copied().unwrap_or_default();
         let approval = |grant| {
-            self.approval(first, (grant, commit), &request.by, now)
+            self.approval(first, grant, commit, &request.by, now)
                 .map(LedgerChange::Approval)
         };
         match request.action {
@@ -141,7 +142,8 @@ impl Facts {
 
     /// Returns the commits whose rejections a retry lifts.
     fn retried(&self, stages: &[usize], commit: &Revision) -> Result<Vec<Revision>, CommitActionError> {
-        let (mut commits, mut fault) = (vec![commit.clone()], Some(CommitActionError::NotRejected));
+        let mut commits = vec![commit.clone()];
+        let mut fault = Some(CommitActionError::NotRejected);
         for &stage in stages {
             let Some(rejection) = self.rejection(stage, commit) else {
                 continue;
@@ -197,7 +199,8 @@ impl Facts {
     pub fn approval(
         &self,
         stage: usize,
-        (grant, commit): (Grant, &Revision),
+        grant: Grant,
+        commit: &Revision,
         by: &str,
         now: Timestamp,
     ) -> Result<Approval, CommitActionError> {

@@ -259,7 +259,9 @@ impl Verdict {
 
     /// Resets the progress of the watch, but keeps the digest of the tree.
     fn end_watch(&mut self) {
-        (self.owed, self.differs, self.overdue) = (None, None, false);
+        self.owed = None;
+        self.differs = None;
+        self.overdue = false;
         self.watch = Progress {
             tree: self.watch.tree.take(),
             ..Progress::default()
@@ -271,8 +273,10 @@ impl Verdict {
         match previous.state {
             VerdictState::Passed => self.watch.is_proven = true,
             VerdictState::Watching => {
-                (self.healthy_ms, self.required_ms) = (previous.healthy_ms, previous.required_ms);
-                (self.failures, self.watch) = (previous.failures, previous.watch.clone());
+                self.healthy_ms = previous.healthy_ms;
+                self.required_ms = previous.required_ms;
+                self.failures = previous.failures;
+                self.watch = previous.watch.clone();
                 self.differs.clone_from(&previous.differs);
             }
             _ => {}
@@ -436,9 +440,11 @@ impl Ledger {
         for undone in undone.iter_mut() {
             undone.rolled_back_to = Some(new.commit.clone());
             undone.end_watch();
-            (undone.is_fix, undone.still_unhealthy) = (false, None);
+            undone.is_fix = false;
+            undone.still_unhealthy = None;
             if undone.state != VerdictState::Failed {
-                (undone.state, undone.reason) = (VerdictState::RolledBack, None);
+                undone.state = VerdictState::RolledBack;
+                undone.reason = None;
             }
         }
         if let Some(last) = undone.last_mut() {

@@ -59,7 +59,7 @@ impl Rejection {
 impl Member {
     /// Returns the rejections that are not verdicts and have their cause in this cluster.
     pub(super) fn own_rejections(&self) -> impl Iterator<Item = &Rejection> {
-        self.standing
+        self.health
             .ledger
             .rejections
             .iter()
@@ -117,7 +117,7 @@ impl Facts {
     pub(super) fn rejected(&self, stage: usize) -> impl Iterator<Item = &Revision> {
         let verdicts = self
             .members_of(stage)
-            .flat_map(|member| &member.standing.ledger.verdicts);
+            .flat_map(|member| &member.health.ledger.verdicts);
         let own = self.members_of(stage).flat_map(Member::own_rejections);
         let copies = self.copies(stage).filter(|it| self.is_away(&it.cluster));
         let stored = own
@@ -133,7 +133,7 @@ impl Facts {
     /// Returns the rejections that the clusters of a stage store beside their verdicts.
     pub(super) fn copies(&self, stage: usize) -> impl Iterator<Item = &Rejection> {
         self.members_of(stage)
-            .flat_map(|member| &member.standing.ledger.rejections)
+            .flat_map(|member| &member.health.ledger.rejections)
     }
 
     /// Returns whether a cluster is unreachable or unknown, so that its rejections are known only from copies.
@@ -157,7 +157,7 @@ impl Facts {
             .filter(|member| member.unavailable.is_none());
         reachable
             .flat_map(|member| {
-                let verdicts = member.standing.ledger.verdicts.iter();
+                let verdicts = member.health.ledger.verdicts.iter();
                 verdicts
                     .filter_map(|it| Rejection::of(member, it))
                     .chain(member.own_rejections().cloned())
@@ -168,7 +168,7 @@ impl Facts {
     /// Returns whether a cluster's ledger lacks its stage, one of the `current` rejections of the stage, or a failure
     /// that it must follow.
     pub fn has_unstored(&self, member: &Member, current: &[Rejection]) -> bool {
-        let ledger = &member.standing.ledger;
+        let ledger = &member.health.ledger;
         let has_stage = ledger
             .stage
             .as_ref()
@@ -183,7 +183,7 @@ impl Facts {
             .iter()
             .filter(|rejection| rejection.cluster != member.name)
             .cloned();
-        let kept = member.standing.ledger.rejections.iter();
+        let kept = member.health.ledger.rejections.iter();
         let kept = kept.filter(|it| it.cluster != member.name && self.is_away(&it.cluster));
         let mut all: Vec<Rejection> = kept.cloned().chain(current).collect();
         all.sort_by_cached_key(|it| {
@@ -203,14 +203,14 @@ impl Facts {
     /// way. A stop or a pin postpones the rollback.
     pub fn failure_to_follow(&self, member: &Member) -> Option<Rejection> {
         let is_held = matches!(
-            member.standing.trouble,
+            member.health.trouble,
             Some((ClusterBlocker::Stopped | ClusterBlocker::Pinned, _))
         );
         let stage = member
             .stage
             .filter(|it| self.stages[*it].rolls_back_all && !is_held)?;
         let verdict = member
-            .standing
+            .health
             .ledger
             .current_verdict()
             .filter(|it| it.can_follow_failure())?;
@@ -225,7 +225,7 @@ impl Facts {
             .members
             .iter()
             .filter_map(|it| Rejection::of(it, it.verdict(commit)?));
-        let stored = self.members.iter().flat_map(|it| &it.standing.ledger.rejections);
+        let stored = self.members.iter().flat_map(|it| &it.health.ledger.rejections);
         let stored = stored.filter(|it| it.commit == *commit);
         let withdrawal = stored.clone().find(|it| it.is_withdrawal());
         let all = verdicts.chain(stored.cloned());
@@ -261,8 +261,11 @@ impl Ledger {
     pub fn follow_failure(&mut self, failure: &Rejection) {
         let verdict = self.current_verdict_mut();
         if let Some(verdict) = verdict.filter(|it| it.commit == failure.commit && it.can_follow_failure()) {
-            (verdict.state, verdict.reason) = (VerdictState::Failed, Some(format!("it {failure}")));
-            (verdict.failed_in, verdict.owed, verdict.overdue) = (Some(failure.cluster.clone()), None, false);
+            verdict.state = VerdictState::Failed;
+            verdict.reason = Some(format!("it {failure}"));
+            verdict.failed_in = Some(failure.cluster.clone());
+            verdict.owed = None;
+            verdict.overdue = false;
             verdict.watch.responses = Some(0);
         }
     }
@@ -291,7 +294,7 @@ impl Ledger {
     }
 
     /// Records the error in a commit's files for this cluster, or with `None` that the files are valid.
-    pub fn note_files(&mut self, (cluster, commit): (&str, &Revision), error: Option<&str>, at: Timestamp) {
+    pub fn note_files(&mut self, cluster: &str, commit: &Revision, error: Option<&str>, at: Timestamp) {
         let is_it = |it: &Rejection| it.cluster == cluster && it.commit == *commit && it.is_failure();
         match error {
             None => self.rejections.retain(|it| !is_it(it)),

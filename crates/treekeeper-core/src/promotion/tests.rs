@@ -47,12 +47,7 @@ fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
 fn check(ledger: &mut Ledger, result: Result<(), &str>, seconds: impl IntoIterator<Item = i64>) {
     for second in seconds {
         ledger.note_hosts(&HostsState::Converged, &RULES);
-        ledger.note_check(
-            (result, Duration::ZERO),
-            &HostsState::Converged,
-            &RULES,
-            at(second),
-        );
+        ledger.note_check(result, Duration::ZERO, &HostsState::Converged, &RULES, at(second));
     }
 }
 
@@ -82,7 +77,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         stops: None,
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
         stage: Some(stage),
-        standing: ClusterHealth {
+        health: ClusterHealth {
             ledger: Arc::new(ledger(story)),
             ..ClusterHealth::default()
         },
@@ -109,18 +104,18 @@ fn prod(facts: &mut Facts) -> &mut Stage {
 }
 
 fn aims(facts: &Facts, second: i64) -> String {
-    let aims = (0..2).flat_map(|stage| facts.decide(stage, at(second)).aims);
-    let line = |(name, aim): (String, SyncTarget)| match aim.wait {
-        Some(wait) => format!("{name}: {:.1}, but {wait}", aim.commit),
-        None => format!("{name}: {:.1}", aim.commit),
+    let targets = (0..2).flat_map(|stage| facts.decide(stage, at(second)).targets);
+    let line = |(name, target): (String, SyncTarget)| match target.wait {
+        Some(wait) => format!("{name}: {:.1}, but {wait}", target.commit),
+        None => format!("{name}: {:.1}", target.commit),
     };
-    aims.map(line).collect::<Vec<_>>().join("; ")
+    targets.map(line).collect::<Vec<_>>().join("; ")
 }
 
 fn grant(facts: &mut Facts, grant: Grant, digit: char) -> Result<(), CommitActionError> {
-    let approval = facts.approval(1, (grant, &commit(digit)), "ada", at(0))?;
+    let approval = facts.approval(1, grant, &commit(digit), "ada", at(0))?;
     let admitted = facts.members.iter_mut().filter(|member| member.stage == Some(1));
-    admitted.for_each(|member| Arc::make_mut(&mut member.standing.ledger).approve(approval.clone()));
+    admitted.for_each(|member| Arc::make_mut(&mut member.health.ledger).approve(approval.clone()));
     Ok(())
 }
 
@@ -199,10 +194,10 @@ fn an_approval_in_another_cluster_admits_nothing() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
     prod(&mut facts).needs_approval = true;
     let approval = facts
-        .approval(1, (Grant::Approve, &commit('2')), "ada", at(0))
+        .approval(1, Grant::Approve, &commit('2'), "ada", at(0))
         .unwrap();
     for member in &mut facts.members[..2] {
-        Arc::make_mut(&mut member.standing.ledger).approve(approval.clone());
+        Arc::make_mut(&mut member.health.ledger).approve(approval.clone());
     }
     assert_eq!(
         aims(&facts, 0),
@@ -221,7 +216,7 @@ fn a_promotion_skips_the_gates_but_does_not_survive_its_own_failure() {
     }];
     grant(&mut facts, Grant::Promote, '3').unwrap();
     assert_eq!(aims(&facts, 0), "prod-1: 3");
-    let own = Arc::make_mut(&mut facts.members[1].standing.ledger);
+    let own = Arc::make_mut(&mut facts.members[1].health.ledger);
     own.follow(&reading('3', '3', false), false, at(0));
     check(own, Err("it is down"), [0, 10]);
     own.follow(&reading('1', '1', false), false, at(0));
@@ -234,13 +229,13 @@ fn a_promotion_skips_the_gates_but_does_not_survive_its_own_failure() {
 fn a_persons_sync_has_the_same_gates() {
     let facts = fleet('4', &["1+ 2+ 3+ 4"], &["1+"]);
     let asked = |digit: Option<char>| {
-        let aim = facts
+        let target = facts
             .sync_target(&facts.members[1], digit.map(commit).as_ref(), at(0))
             .unwrap();
         format!(
             "{:.1} {}",
-            aim.commit,
-            aim.wait.map(|wait| wait.to_string()).unwrap_or_default()
+            target.commit,
+            target.wait.map(|wait| wait.to_string()).unwrap_or_default()
         )
     };
     assert_eq!([None, Some('1'), Some('3')].map(asked), ["3 ", "1 ", "3 "]);

@@ -54,19 +54,20 @@ impl Member {
 
     /// Returns the verdict of a new deployment that is still watched.
     fn soaking(&self) -> Option<&Verdict> {
-        let verdict = self.standing.ledger.current_verdict();
+        let verdict = self.health.ledger.current_verdict();
         verdict.filter(|it| it.is_new_deployment())
     }
 
     /// Returns the verdict whose watch a stop has interrupted.
     fn stopped(&self) -> Option<&Verdict> {
         self.soaking()
-            .filter(|_| matches!(self.standing.trouble, Some((ClusterBlocker::Stopped, _))))
+            .filter(|_| matches!(self.health.trouble, Some((ClusterBlocker::Stopped, _))))
     }
 
     /// Returns the last unrejected commit before the watched commit that had a different tree.
     fn previous(&self) -> Option<Stored<'_>> {
-        let (soaking, ledger) = (self.soaking()?, &self.standing.ledger);
+        let soaking = self.soaking()?;
+        let ledger = &self.health.ledger;
         let earlier = ledger.verdicts[..ledger.place(&soaking.commit)?].iter().rev();
         let mut earlier = earlier.filter(|it| !it.is_rejected()).map(Verdict::stored);
         let tree = soaking
@@ -85,7 +86,8 @@ impl Facts {
             return Vec::new();
         };
         let mut wanted = self.suspects(member);
-        let (is_compared, unjudged) = (!wanted.is_empty(), self.unjudged(member));
+        let is_compared = !wanted.is_empty();
+        let unjudged = self.unjudged(member);
         if is_compared || !unjudged.is_empty() {
             let candidates = StageEvaluator::new(self, stage, jiff::Timestamp::MIN).candidates();
             let newest = candidates.into_iter().take(COMPARED_MAX).chain(self.branch.tip());
@@ -132,12 +134,13 @@ impl Facts {
 
     /// Returns the rejection of a watched commit that a newer commit reverts.
     pub(super) fn revert_in(&self, member: &Member) -> Option<Rejection> {
-        let (soaking, previous) = (member.soaking()?, member.previous()?);
+        let soaking = member.soaking()?;
+        let previous = member.previous()?;
         let by = self
             .possible_reverts(member)
             .find(|it| member.has_same_tree(it, previous))?;
         let rejection = Rejection::new(member, &soaking.commit, Cause::Reverted { by: by.clone() });
-        Some(rejection).filter(|it| !member.standing.ledger.is_promoted(&it.commit))
+        Some(rejection).filter(|it| !member.health.ledger.is_promoted(&it.commit))
     }
 
     /// Returns the wait caused by a cluster that was stopped while it watched this commit, or a commit with the same
@@ -173,7 +176,7 @@ impl Facts {
     /// Returns whether a commit has its own verdict in a cluster, or an operator has promoted it.
     fn is_judged_alone(&self, member: &Member, commit: &Revision) -> bool {
         let mut stage = self.members.iter().filter(|it| it.stage == member.stage);
-        member.verdict(commit).is_some() || stage.any(|it| it.standing.ledger.is_promoted(commit))
+        member.verdict(commit).is_some() || stage.any(|it| it.health.ledger.is_promoted(commit))
     }
 
     fn failed_in<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
@@ -181,7 +184,7 @@ impl Facts {
         let copies = copies.into_iter().flat_map(|stage| self.copies(stage));
         let copies = copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed);
         let all = member
-            .standing
+            .health
             .ledger
             .failed_trees()
             .chain(copies.map(|it| (&it.commit, it.tree.as_deref())));
@@ -191,7 +194,7 @@ impl Facts {
 
     /// Returns the commits that a person has rejected, and whose trees would be a change for a cluster.
     fn withdrawn_from<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
-        let current = member.standing.ledger.current_verdict();
+        let current = member.health.ledger.current_verdict();
         let is_change = move |commit: &&Revision| {
             self.branch.is_newer(commit, member.current())
                 && current.is_none_or(|it| !member.has_same_tree(commit, it.stored()))

@@ -38,11 +38,11 @@ impl Facts {
 
     /// Returns whether a cluster must claim a turn for a commit, because it does not have that change yet.
     pub fn needs_claim(&self, member: &Member, commit: &Revision) -> bool {
-        let ledger = &member.standing.ledger;
+        let ledger = &member.health.ledger;
         let has_its_tree = ledger
             .current_verdict()
             .is_some_and(|it| member.has_same_tree(commit, it.stored()));
-        let has_it = [member.current(), member.standing.applying.as_ref()].contains(&Some(commit));
+        let has_it = [member.current(), member.health.applying.as_ref()].contains(&Some(commit));
         self.limit(member).is_some() && !has_it && !(has_its_tree && self.holds_turn(member, commit))
     }
 
@@ -89,15 +89,15 @@ impl Facts {
         let turns = self
             .witnesses(member)
             .into_iter()
-            .flat_map(|it| &it.standing.ledger.turns);
+            .flat_map(|it| &it.health.ledger.turns);
         let claimed = turns.filter(|it| it.cluster == member.name).map(|it| &it.commit);
         let current = member
-            .standing
+            .health
             .ledger
             .current_verdict()
             .filter(|it| it.is_new_deployment());
         let all = claimed
-            .chain(&member.standing.applying)
+            .chain(&member.health.applying)
             .chain(current.map(|it| &it.commit));
         all.filter(|it| self.limit(member).is_some() && !self.is_over(member, it))
             .map(|it| member.verdict(it).map_or((it, None), |it| it.stored()))
@@ -114,9 +114,9 @@ impl Facts {
 
     /// Returns whether the health period of a commit, or of a newer one, is over in a cluster.
     fn is_over(&self, member: &Member, commit: &Revision) -> bool {
-        let verdicts = &member.standing.ledger.verdicts;
+        let verdicts = &member.health.ledger.verdicts;
         // A commit that is not on the branch was either removed from it, or has not been fetched yet.
-        let later = match (member.standing.ledger.place(commit), self.branch.age(commit)) {
+        let later = match (member.health.ledger.place(commit), self.branch.age(commit)) {
             (Some(place), _) => return verdicts[place..].iter().any(|it| it.is_settled()),
             (None, None) => return false,
             (None, Some(_)) => |other| self.branch.is_newer(other, Some(commit)),

@@ -18,7 +18,8 @@ impl Ledger {
     pub fn note_failed_hosts(
         &mut self,
         cluster: &ClusterReading,
-        (hosts, rules): (&HostRules, &WatchRules),
+        hosts: &HostRules,
+        rules: &WatchRules,
         now: Timestamp,
     ) {
         if let failed @ HostsState::Failed(_) = self.hosts_state(cluster, hosts, now) {
@@ -30,7 +31,8 @@ impl Ledger {
     pub fn observe(
         &mut self,
         cluster: &ClusterReading,
-        (hosts, rules): (&HostRules, &WatchRules),
+        hosts: &HostRules,
+        rules: &WatchRules,
         now: Timestamp,
     ) {
         let state = self.hosts_state(cluster, hosts, now);

@@ -45,11 +45,11 @@ impl StageView<'_> {
     pub fn wait(&self, member: &Member, commit: &Revision) -> Option<Wait> {
         match self
             .decision
-            .aims
+            .targets
             .get(&member.name)
-            .filter(|aim| aim.commit == *commit)
+            .filter(|target| target.commit == *commit)
         {
-            Some(aim) => aim.wait.clone(),
+            Some(target) => target.wait.clone(),
             None => Some(self.judge.refusal(member, commit, self.decision.commit.as_ref())),
         }
     }

@@ -90,7 +90,8 @@ impl WatchRules {
 
     /// Returns the time until a verdict is overdue. A timeout that is shorter than the soak starts after it.
     fn until_overdue(&self, verdict: &Verdict, now: Timestamp) -> Option<Duration> {
-        let (timeout, required) = (self.timeout?, self.required());
+        let timeout = self.timeout?;
+        let required = self.required();
         let limit = if timeout > required {
             timeout
         } else {
@@ -231,7 +232,8 @@ impl Ledger {
     /// Records the result of a check with its duration, and the state of the hosts after it.
     pub fn note_check(
         &mut self,
-        (result, took): (Result<(), &str>, Duration),
+        result: Result<(), &str>,
+        took: Duration,
         hosts: &HostsState,
         rules: &WatchRules,
         now: Timestamp,
@@ -292,7 +294,8 @@ impl Ledger {
     /// Records that the cluster was stopped, and why it was not rolled back if that was configured.
     pub fn end_response(&mut self, no_rollback: Option<&str>) {
         if let Some(verdict) = self.current_verdict_mut().filter(|it| it.is_responding()) {
-            (verdict.watch.responses, verdict.no_rollback) = (None, no_rollback.map(shortened));
+            verdict.watch.responses = None;
+            verdict.no_rollback = no_rollback.map(shortened);
         }
     }
 
@@ -313,7 +316,8 @@ impl Verdict {
     }
 
     fn fail(&mut self, reason: &str, rules: &WatchRules) {
-        (self.state, self.reason) = (VerdictState::Failed, Some(shortened(reason)));
+        self.state = VerdictState::Failed;
+        self.reason = Some(shortened(reason));
         self.overdue = false;
         let responds = rules.on_failure != OnFailure::Report && !self.watch.only_reports;
         self.watch.responses = responds.then_some(0);
@@ -321,7 +325,8 @@ impl Verdict {
 
     /// Returns a one-sentence summary of the verdict, without a full stop; safe to print.
     pub fn sentence(&self) -> String {
-        let (commit, reason) = (&self.commit, self.reason.as_deref().unwrap_or_default());
+        let commit = &self.commit;
+        let reason = self.reason.as_deref().unwrap_or_default();
         let left = (!self.left.is_empty()).then(|| format!(", which left {}", listed(&self.left, NAMED_MAX)));
         let back = self
             .rolled_back_to

@@ -87,9 +87,8 @@ impl Destination {
             DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
         }
         let file = NewFile::write(&self.path, MARK, bytes, 0o600)?;
-        let (new, owner) = (fs::metadata(file.path())?, |file: &Metadata| {
-            (file.uid(), file.gid())
-        });
+        let new = fs::metadata(file.path())?;
+        let owner = |file: &Metadata| (file.uid(), file.gid());
         if let Some(old) = self.old.as_ref().filter(|old| owner(old) != owner(&new)) {
             chown(file.path(), Some(old.uid()), Some(old.gid()))?;
         }

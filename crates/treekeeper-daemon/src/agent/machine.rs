@@ -154,11 +154,12 @@ impl Machine for Agent {
     async fn prepare(
         &self,
         session: &Session,
-        (version, at): (&Value, DataVersion),
+        version: &Value,
+        at: DataVersion,
         previous: Option<&Value>,
     ) -> Result<Option<Result<Work, Failed>>, ZkError> {
         match Sources::default()
-            .refreshed(session, (&self.rules.hosts, at), &self.settings.files)
+            .refreshed(session, &self.rules.hosts, at, &self.settings.files)
             .await
         {
             Ok(sources) => Ok(Some(self.work(sources.unwrap_or_default(), version, previous))),

@@ -44,7 +44,9 @@ impl Metrics {
     /// Returns metrics of an agent that has deployed nothing yet.
     pub fn new() -> Metrics {
         let mut registry = Registry::with_prefix("treekeeper_agent");
-        let (deploys, deploying, seconds) = (Family::default(), Gauge::default(), Gauge::default());
+        let deploys = Family::default();
+        let deploying = Gauge::default();
+        let seconds = Gauge::default();
         registry.register("deploys", "Deploys by outcome", Family::clone(&deploys));
         registry.register(
             "deploying",

@@ -80,7 +80,9 @@ impl Output {
 
     /// Returns the complete lines that remain of this command's output.
     fn end(&self) -> Vec<u8> {
-        let (mut file, mut bytes, length) = (&self.file, Vec::new(), self.bytes());
+        let mut file = &self.file;
+        let mut bytes = Vec::new();
+        let length = self.bytes();
         let begin = if self.begin <= length { self.begin } else { 0 };
         let from = length.saturating_sub(KEPT_BYTES).max(begin);
         if file.seek(SeekFrom::Start(from)).is_ok() {

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::convergence::{Rest, Step};
+use treekeeper_core::convergence::{AgentStep, Rest};
 use treekeeper_core::exchange::watch_hosts;
 use treekeeper_core::model::{ClusterVersion, DataVersion, printable, quoted};
 
@@ -130,13 +130,13 @@ async fn preview_on(
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
         let mut sources = match step {
-            Step::Deploy(_) => Sources::default(),
+            AgentStep::Deploy(_) => Sources::default(),
             _ => Sources::kept(&settings.run_directory),
         };
         // During a stop or a pause the tree may be a mix of two versions.
-        if matches!(step, Step::Deploy(_) | Step::Rest(Rest::Converged)) {
+        if matches!(step, AgentStep::Deploy(_) | AgentStep::Rest(Rest::Converged)) {
             sources = match sources
-                .refreshed(session, (hosts.path(), at), &settings.files)
+                .refreshed(session, hosts.path(), at, &settings.files)
                 .await
             {
                 Ok(read) => read.unwrap_or(sources),
@@ -158,11 +158,11 @@ async fn preview_on(
             commands: Vec::new(),
         };
         match step {
-            Step::Deploy(version) => {
+            AgentStep::Deploy(version) => {
                 preview.deploys = Some(ClusterVersion::from_value(&version).to_string());
             }
-            Step::Rest(why) => preview.held = why.hindrance(),
-            Step::Stop { .. } => {}
+            AgentStep::Rest(why) => preview.held = why.hindrance(),
+            AgentStep::Stop { .. } => {}
         }
         preview.add_work(settings, &files);
         return Ok(preview);

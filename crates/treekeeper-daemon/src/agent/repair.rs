@@ -62,7 +62,7 @@ impl Agent {
         let read = self
             .upkeep
             .sources
-            .refreshed(session, (&self.rules.hosts, at), &self.settings.files);
+            .refreshed(session, &self.rules.hosts, at, &self.settings.files);
         let taken = match read.await {
             Ok(None) => Ok(()),
             Ok(Some(read)) => read
@@ -96,7 +96,8 @@ impl Agent {
 
     /// Records that a deploy has installed the files.
     pub(super) fn note_installed(&mut self) {
-        (self.upkeep.unread, self.upkeep.unrepaired) = (None, None);
+        self.upkeep.unread = None;
+        self.upkeep.unrepaired = None;
         self.upkeep.due = Instant::now() + PERIOD;
         self.directory.write_repair_error(None);
     }

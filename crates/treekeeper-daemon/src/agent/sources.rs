@@ -92,7 +92,8 @@ impl Sources {
     pub async fn refreshed(
         &self,
         session: &Session,
-        (hosts, at): (&ZnodePath, DataVersion),
+        hosts: &ZnodePath,
+        at: DataVersion,
         files: &[FileSettings],
     ) -> Result<Option<Sources>, SourcesError> {
         let mut read = Sources::default();

@@ -47,7 +47,8 @@ impl Running {
         let (cache, borrowers) = CacheClient::new();
         let (daemon, handle, mut notices) = Daemon::new(settings);
         let (audience, recipients) = watch::channel(audience);
-        let (own, mut print) = (cancel.child_token(), log.of_cluster());
+        let own = cancel.child_token();
+        let mut print = log.of_cluster();
         let (ending, ended) = oneshot::channel();
         let running = Running {
             handle: handle.clone(),
@@ -56,7 +57,8 @@ impl Running {
             cancel: own.clone(),
             ended,
         };
-        let (runtime, all) = (tokio::runtime::Handle::current(), cancel.clone());
+        let runtime = tokio::runtime::Handle::current();
+        let all = cancel.clone();
         let run = move || {
             NAME.set(name);
             // A panic ends the process, so that its service manager restarts it.

@@ -44,7 +44,8 @@ impl<'a> Clusters<'a> {
         configured
             .promoter
             .configure(Arc::clone(&settings.stages), settings.members());
-        let (mut names, mut clusters) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut clusters = Vec::new();
         for (cluster, parts) in settings.clusters.iter().zip(configured.clusters.drain(..)) {
             let name = settings.has_sections.then(|| cluster.cluster_name());
             match self.running.get(&name) {
@@ -69,7 +70,8 @@ impl<'a> Clusters<'a> {
         });
         std::mem::replace(&mut self.replaced, self.cancel.child_token()).cancel();
         while self.tasks.try_join_next().is_some() {}
-        let (own, replaced) = (Arc::clone(&fleet), self.replaced.clone());
+        let own = Arc::clone(&fleet);
+        let replaced = self.replaced.clone();
         self.tasks.spawn(async move {
             tokio::join!(own.fetch(&replaced), replaced.cancelled());
             join_all(own.clusters.iter().map(|cluster| cluster.reader.close())).await;

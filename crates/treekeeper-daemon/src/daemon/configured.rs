@@ -58,7 +58,8 @@ impl LoadedConfiguration {
         promoter: Arc<Promoter>,
     ) -> Result<LoadedConfiguration, Problem> {
         let fleet = &configuration.fleet;
-        let (serve, repositories) = (fleet.shared.serve()?, fleet.repositories()?);
+        let serve = fleet.shared.serve()?;
+        let repositories = fleet.repositories()?;
         let sources = sources(fleet, &repositories)?;
         let peer = |it: &settings::Settings| Some((it.cluster_name(), connection(it).ok()?));
         let peers: Peers = Arc::new(fleet.clusters.iter().filter_map(peer).collect());
@@ -74,7 +75,8 @@ impl LoadedConfiguration {
             let read = cluster(
                 settings,
                 repository.clone(),
-                (membership, Arc::clone(&peers)),
+                membership,
+                Arc::clone(&peers),
                 configuration.on_drift,
             );
             read.map_err(|problem| fleet.of_cluster(settings, problem))
@@ -85,7 +87,8 @@ impl LoadedConfiguration {
             .zip(&repositories)
             .map(cluster)
             .collect::<Result<_, _>>()?;
-        let (hooks, tokens) = (hooks(fleet)?, serve.tokens()?);
+        let hooks = hooks(fleet)?;
+        let tokens = serve.tokens()?;
         Ok(LoadedConfiguration {
             listen: serve.address(&tokens)?,
             oidc: fleet.shared.oidc()?.map(Oidc::new).map(Arc::new),
@@ -130,10 +133,12 @@ fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<
 fn cluster(
     settings: &settings::Settings,
     repository: Repository,
-    (membership, peers): (Membership, Peers),
+    membership: Membership,
+    peers: Peers,
     on_drift: Option<OnDrift>,
 ) -> Result<(Settings, NotifierSettings), Problem> {
-    let (schedule, connection) = (settings.serve()?.schedule, connection(settings)?);
+    let schedule = settings.serve()?.schedule;
+    let connection = connection(settings)?;
     let mut invocation = Invocation::default();
     invocation.add(Scope::Server, "--server", settings.serve()?.url);
     invocation.add(

@@ -12,7 +12,9 @@ use crate::supervisor::{Fleet, Snapshot};
 /// Reports until the future is dropped. The watchdog is fed only when the cluster with the oldest heartbeat has a new
 /// one.
 pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
-    let (mut is_ready, mut said, mut beat) = (false, String::new(), None);
+    let mut is_ready = false;
+    let mut said = String::new();
+    let mut beat = None;
     loop {
         let fleet = Arc::clone(&server_config.borrow_and_update().fleet);
         let mut published: Vec<_> = fleet

@@ -50,7 +50,8 @@ pub trait Log {
 /// # Errors
 /// An address that is in use; a system without signals or threads; a panic in a cluster's thread.
 pub async fn run(
-    (mut configured, files): (LoadedConfiguration, ChangedFiles),
+    mut configured: LoadedConfiguration,
+    files: ChangedFiles,
     read: impl Fn() -> Result<Configuration, Problem>,
     log: &dyn Log,
     cancel: &CancellationToken,

@@ -110,7 +110,8 @@ impl Reloader<'_> {
         let promoter = Arc::clone(&self.server_config.borrow().fleet.promoter);
         let mut configured = LoadedConfiguration::read_for(configuration, promoter)?;
         if configured.listen != self.listen {
-            let (old, new) = (self.listen, configured.listen);
+            let old = self.listen;
+            let new = configured.listen;
             let text =
                 format!("treekeeper is listening on {old}, and cannot move to {new} without a restart");
             return Err(Problem::configuration(text).with_hint("restart it, or revert `listen` in [serve]"));
@@ -134,7 +135,8 @@ impl Reloader<'_> {
     /// alive.
     fn renew(&mut self) -> Result<(), Problem> {
         let fleet = &self.configuration.fleet;
-        let (serve, server_config) = (fleet.shared.serve()?, &self.server_config);
+        let serve = fleet.shared.serve()?;
+        let server_config = &self.server_config;
         let oidc = fleet
             .shared
             .oidc()

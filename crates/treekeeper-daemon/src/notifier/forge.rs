@@ -23,7 +23,8 @@ const GITHUB_PAUSE: Duration = Duration::from_secs(60);
 
 /// Returns the request that sets a status; `cluster` tells the statuses of several clusters apart.
 pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call {
-    let (repository, commit) = (&forge.repository, &status.commit);
+    let repository = &forge.repository;
+    let commit = &status.commit;
     let path = match forge.kind {
         ForgeKey::GitHub => format!("/repos/{repository}/statuses/{commit}"),
         ForgeKey::GitLab => {
@@ -58,7 +59,8 @@ fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
         .chars()
         .take(CONTEXT_MAX)
         .collect();
-    let (state, text) = (state(forge.kind, status), replace_wide_characters(&status.text));
+    let state = state(forge.kind, status);
+    let text = replace_wide_characters(&status.text);
     let mut body = match forge.kind {
         ForgeKey::GitLab => json!({"state": state, "name": context, "description": text}),
         ForgeKey::Bitbucket => {

@@ -185,7 +185,7 @@ impl Notifier {
             return Ok(());
         }
         let is_early = self.started.elapsed() < self.store_at;
-        if self.store.is_none() && (is_early || snapshot.away.is_some()) {
+        if self.store.is_none() && (is_early || snapshot.outage.is_some()) {
             return Ok(());
         }
         let mut store = match self.store.take() {
@@ -195,7 +195,8 @@ impl Notifier {
         let open = self.lines.iter().filter(|line| line.attempts.is_open());
         let sinks: Vec<Sink> = open.map(|line| line.recipient.sink.clone()).collect();
         let names: Vec<&str> = sinks.iter().map(|sink| sink.name.as_str()).collect();
-        let (now, nonce) = (Timestamp::now(), uuid::Uuid::new_v4().simple().to_string());
+        let now = Timestamp::now();
+        let nonce = uuid::Uuid::new_v4().simple().to_string();
         let mut lost = 0;
         let changed = store.change(|outbox| {
             for (sink, id) in &self.answered {
@@ -203,10 +204,10 @@ impl Notifier {
             }
             outbox.keep_only(&names);
             // An unknown state would be mistaken for a change: a stop that cannot be read has not ended.
-            if snapshot.away.is_some() && snapshot.report.state == Condition::Unknown {
+            if snapshot.outage.is_some() && snapshot.report.state == Condition::Unknown {
                 return;
             }
-            lost = match outbox.observe(&snapshot.report, (now, &nonce), &sinks) {
+            lost = match outbox.observe(&snapshot.report, now, &nonce, &sinks) {
                 Observed::News { dropped } => dropped,
                 Observed::Nothing => 0,
             };
@@ -247,8 +248,10 @@ impl Notifier {
                     .spawn(async move { (place, message, SendResult::new(DeliveryOutcome::Delivered, "")) });
                 continue;
             }
-            let (way, cluster) = (line.recipient.way.clone(), self.cluster.clone());
-            let (client, mut message) = (self.client.clone(), message);
+            let way = line.recipient.way.clone();
+            let cluster = self.cluster.clone();
+            let client = self.client.clone();
+            let mut message = message;
             if let Content::News(news) = &mut message.content {
                 news.text = self.invocation.text(&news.text).into_owned();
             }
@@ -260,18 +263,18 @@ impl Notifier {
     }
 
     fn delivered(&mut self, (place, Message { id, content, .. }, sent): Delivery) {
-        let (now, chance) = (self.started.elapsed(), self.chance());
+        let now = self.started.elapsed();
+        let chance = self.chance();
         let Some(line) = self.lines.get_mut(place) else {
             return;
         };
         line.is_busy = false;
-        let answer = line
-            .attempts
-            .answered(&id, (sent.answer, sent.asked), now, chance);
+        let answer = line.attempts.answered(&id, sent.answer, sent.asked, now, chance);
         if let (DeliveryOutcome::Delivered, Content::Status(status)) = (answer, content) {
             line.status = Some(status);
         }
-        let (name, why) = (&line.recipient.sink.name, &sent.why);
+        let name = &line.recipient.sink.name;
+        let why = &sent.why;
         let outcome = match answer {
             DeliveryOutcome::Delivered => "delivered",
             DeliveryOutcome::PermanentFailure => {

@@ -1,6 +1,6 @@
 //! The outbox in its znode, as this replica last read or wrote it.
 
-use treekeeper_core::exchange::{Client, Fault, Node, UPDATE_TRIES_MAX, update_own};
+use treekeeper_core::exchange::{Client, Fault, ReadNode, UPDATE_TRIES_MAX, update_own};
 use treekeeper_core::notification::{OUTBOX_PATH, Outbox};
 
 use crate::zk::{Session, SessionOptions, ZkError};
@@ -54,6 +54,6 @@ impl Store {
     }
 }
 
-fn parsed(node: Option<Node>) -> Outbox {
+fn parsed(node: Option<ReadNode>) -> Outbox {
     node.map(|node| Outbox::read(&node.data)).unwrap_or_default()
 }

@@ -25,12 +25,12 @@ pub(super) struct ActionId(pub(super) String);
 /// Handles an action that is posted to the API.
 pub(super) async fn post(
     Extension(kind): Extension<ActionKind>,
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     body: Bytes,
 ) -> Response {
     match self::body(&body) {
-        Ok(body) => take(&site, &caller, kind, body).await,
+        Ok(body) => take(&context, &caller, kind, body).await,
         Err(problem) => answer::problem(&problem),
     }
 }
@@ -53,7 +53,7 @@ pub(super) fn request(
 
 /// Submits the action of an authorized caller.
 pub(super) async fn take(
-    site: &RequestContext,
+    context: &RequestContext,
     caller: &Caller,
     kind: ActionKind,
     body: Map<String, Value>,
@@ -65,13 +65,13 @@ pub(super) async fn take(
     if let Err(denial) = judge(
         caller.holder.as_ref(),
         request.action.role(),
-        &site.server_config.borrow().tokens,
+        &context.server_config.borrow().tokens,
     ) {
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
     let submitted = match UnresolvedCommitRequest::of(&request.action) {
-        Some(requested) => site.grant(caller, requested, &request).await,
-        None => Ok(site.handle.submit(request).await),
+        Some(requested) => context.grant(caller, requested, &request).await,
+        None => Ok(context.handle.submit(request).await),
     };
     match submitted {
         Err(problem) => answer::problem(&problem),

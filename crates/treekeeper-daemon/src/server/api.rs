@@ -33,24 +33,24 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 
 /// Returns the published state of the cluster.
-pub(super) async fn status(Extension(site): Extension<Arc<RequestContext>>) -> Response {
-    answer::json(StatusCode::OK, &site.handle.snapshot().report)
+pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+    answer::json(StatusCode::OK, &context.handle.snapshot().report)
 }
 
 /// Returns the present and the missing hosts.
 pub(super) async fn hosts(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&site, ClusterQuery::Hosts, form).await
+    ask_in(&context, ClusterQuery::Hosts, form).await
 }
 
 /// Returns the holder and the waiters of the lock.
 pub(super) async fn lock(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&site, ClusterQuery::Lock, form).await
+    ask_in(&context, ClusterQuery::Lock, form).await
 }
 
 /// A read-only command.
@@ -64,7 +64,7 @@ pub(super) struct Command {
 
 /// Returns the output of a read-only command. A failure of the command is part of the output, not an HTTP error.
 pub(super) async fn output(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     command: ParsedQuery<Command>,
 ) -> Response {
@@ -81,15 +81,19 @@ pub(super) async fn output(
     } else {
         Role::Viewer
     };
-    if let Err(denial) = judge(caller.holder.as_ref(), role, &site.server_config.borrow().tokens) {
+    if let Err(denial) = judge(
+        caller.holder.as_ref(),
+        role,
+        &context.server_config.borrow().tokens,
+    ) {
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
     let found = match query {
-        ClusterQuery::Action(id) => site
+        ClusterQuery::Action(id) => context
             .action(&id)
             .await
             .map(|entry| Arc::new(Answer::Action(Box::new(entry)))),
-        query => site.reader().read(query).await,
+        query => context.reader().read(query).await,
     };
     let printed = found.and_then(|found| {
         let mut limits = [usize::MAX]
@@ -113,27 +117,27 @@ pub(super) async fn output(
 }
 
 /// Returns the audit log.
-pub(super) async fn audit(Extension(site): Extension<Arc<RequestContext>>) -> Response {
-    ask(&site, ClusterQuery::Audit).await
+pub(super) async fn audit(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+    ask(&context, ClusterQuery::Audit).await
 }
 
 /// Returns an action, with its outcome once it has one.
 pub(super) async fn action(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     id: Result<Path<String>, PathRejection>,
 ) -> Response {
     let Ok(Path(id)) = id else {
         return bad_request("expected an action id");
     };
-    match site.action(&id).await {
+    match context.action(&id).await {
         Ok(entry) => answer::json(StatusCode::OK, &Reply::ok(entry.report())),
         Err(problem) => answer::problem(&problem),
     }
 }
 
 /// Returns the daemon's recent activity.
-pub(super) async fn activity(Extension(site): Extension<Arc<RequestContext>>) -> Response {
-    answer::json(StatusCode::OK, &Reply::ok(site.handle.activity()))
+pub(super) async fn activity(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+    answer::json(StatusCode::OK, &Reply::ok(context.handle.activity()))
 }
 
 /// The commit or backup to plan, and the form of the response.
@@ -166,7 +170,7 @@ type ParsedTextOption = Result<Query<Form>, QueryRejection>;
 
 /// Returns the plan of a sync, a rollback or a restore.
 pub(super) async fn plan(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     RawQuery(query): RawQuery,
     planned: Result<Query<PlanParams>, QueryRejection>,
 ) -> Response {
@@ -179,7 +183,7 @@ pub(super) async fn plan(
         let query = planned
             .back_to
             .map_or(ClusterQuery::plan(planned.revision), ClusterQuery::rollback);
-        return ask_with(&site, query, planned.text).await;
+        return ask_with(&context, query, planned.text).await;
     };
     // `Query` cannot parse repeated parameters.
     let fields = fields(&query.unwrap_or_default()).into_iter();
@@ -189,7 +193,7 @@ pub(super) async fn plan(
     match planned.path.iter().map(|path| live_path(path)).collect() {
         Ok(paths) => {
             ask_with(
-                &site,
+                &context,
                 ClusterQuery::Plan(Preview::Restore { number, paths }),
                 planned.text,
             )
@@ -201,28 +205,28 @@ pub(super) async fn plan(
 
 /// Returns the drift from the deployed commit.
 pub(super) async fn drift(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&site, ClusterQuery::Drift(None), form).await
+    ask_in(&context, ClusterQuery::Drift(None), form).await
 }
 
 /// Returns the last deployments.
 pub(super) async fn history(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&site, ClusterQuery::History, form).await
+    ask_in(&context, ClusterQuery::History, form).await
 }
 
 /// Returns the changes of a deployment.
 pub(super) async fn deployment(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     number: Result<Path<u64>, PathRejection>,
     form: ParsedTextOption,
 ) -> Response {
     match number {
-        Ok(Path(number)) => ask_in(&site, ClusterQuery::Deployment(number), form).await,
+        Ok(Path(number)) => ask_in(&context, ClusterQuery::Deployment(number), form).await,
         Err(_) => bad_request("expected a deployment number"),
     }
 }
@@ -263,10 +267,10 @@ type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 
 /// Returns a page of the children of a znode.
 pub(super) async fn level(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     page: ParsedQuery<Page>,
 ) -> Response {
-    ask_about(&site, page, |page| {
+    ask_about(&context, page, |page| {
         Ok((
             ClusterQuery::Level(live_path(&page.place.path)?, page.after),
             false,
@@ -277,10 +281,10 @@ pub(super) async fn level(
 
 /// Returns a znode.
 pub(super) async fn znode(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     place: ParsedQuery<ZnodeParams>,
 ) -> Response {
-    ask_about(&site, place, |place| {
+    ask_about(&context, place, |place| {
         Ok((ClusterQuery::Znode(live_path(&place.path)?), false))
     })
     .await
@@ -288,11 +292,11 @@ pub(super) async fn znode(
 
 /// Returns the file, line and commit that define a znode.
 pub(super) async fn blame(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     blamed: ParsedQuery<BlameParams>,
 ) -> Response {
     ask_about(
-        &site,
+        &context,
         blamed,
         |BlameParams {
              place,
@@ -308,12 +312,12 @@ pub(super) async fn blame(
 }
 
 async fn ask_about<T>(
-    site: &RequestContext,
+    context: &RequestContext,
     asked: ParsedQuery<T>,
     question: impl FnOnce(T) -> Result<(ClusterQuery, bool), Problem>,
 ) -> Response {
     match asked.map(|Query(asked)| question(asked)) {
-        Ok(Ok((question, has_text))) => ask_with(site, question, has_text).await,
+        Ok(Ok((question, has_text))) => ask_with(context, question, has_text).await,
         Ok(Err(problem)) => answer::problem(&problem),
         Err(_) => bad_request("`path` must be a znode path"),
     }
@@ -329,11 +333,13 @@ pub(super) struct SearchParams {
 
 /// Returns the managed znodes that contain a text.
 pub(super) async fn search(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     wanted: Result<Query<SearchParams>, QueryRejection>,
 ) -> Response {
     match wanted {
-        Ok(Query(wanted)) if !wanted.text.is_empty() => ask(&site, ClusterQuery::Search(wanted.text)).await,
+        Ok(Query(wanted)) if !wanted.text.is_empty() => {
+            ask(&context, ClusterQuery::Search(wanted.text)).await
+        }
         _ => bad_request("`text` must be the search text"),
     }
 }
@@ -363,20 +369,20 @@ impl RequestContext {
     }
 }
 
-async fn ask(site: &RequestContext, question: ClusterQuery) -> Response {
-    ask_with(site, question, false).await
+async fn ask(context: &RequestContext, question: ClusterQuery) -> Response {
+    ask_with(context, question, false).await
 }
 
-async fn ask_in(site: &RequestContext, question: ClusterQuery, form: ParsedTextOption) -> Response {
+async fn ask_in(context: &RequestContext, question: ClusterQuery, form: ParsedTextOption) -> Response {
     match form {
-        Ok(Query(form)) => ask_with(site, question, form.text).await,
+        Ok(Query(form)) => ask_with(context, question, form.text).await,
         Err(_) => bad_request("`text` must be true or false"),
     }
 }
 
 /// Answers a query; with `has_text`, includes the text that the command prints.
-async fn ask_with(site: &RequestContext, query: ClusterQuery, has_text: bool) -> Response {
-    let found = match site.reader().read(query).await {
+async fn ask_with(context: &RequestContext, query: ClusterQuery, has_text: bool) -> Response {
+    let found = match context.reader().read(query).await {
         Ok(found) => found,
         Err(problem) => return answer::problem(&problem),
     };
@@ -385,13 +391,11 @@ async fn ask_with(site: &RequestContext, query: ClusterQuery, has_text: bool) ->
     {
         return unplanned(failure);
     }
-    let (view, json) = (
-        View::default(),
-        View {
-            format: Format::Json,
-            ..View::default()
-        },
-    );
+    let view = View::default();
+    let json = View {
+        format: Format::Json,
+        ..View::default()
+    };
     let with_text = |items_max| {
         let json = written(&found, json, items_max)?;
         let Some(open) = json.trim_end().strip_suffix('}').filter(|_| has_text) else {

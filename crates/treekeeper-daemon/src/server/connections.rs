@@ -34,7 +34,8 @@ pub(super) struct ConnectionSlot {
 impl Connections {
     /// Admits a connection; cancelling `close` closes it.
     pub(super) fn admit(&self, peer: IpAddr, close: CancellationToken) -> ConnectionSlot {
-        let (mut open, peer) = (self.lock(), counted_as(peer));
+        let mut open = self.lock();
+        let peer = counted_as(peer);
         if open.peers.values().map(BTreeMap::len).sum::<usize>() >= CONNECTIONS_MAX {
             let busiest = open
                 .peers

@@ -33,12 +33,15 @@ struct Listener {
 }
 
 /// Returns the event stream; an interrupted stream resumes after `Last-Event-ID`.
-pub(super) async fn events(Extension(site): Extension<Arc<RequestContext>>, headers: HeaderMap) -> Response {
-    let Ok(place) = Arc::clone(&site.streams).try_acquire_owned() else {
+pub(super) async fn events(
+    Extension(context): Extension<Arc<RequestContext>>,
+    headers: HeaderMap,
+) -> Response {
+    let Ok(place) = Arc::clone(&context.streams).try_acquire_owned() else {
         return answer::refusal(StatusCode::SERVICE_UNAVAILABLE, "too many event streams", None);
     };
-    let changes = site.changes();
-    let mut server_config = site.server_config.clone();
+    let changes = context.changes();
+    let mut server_config = context.server_config.clone();
     server_config.mark_unchanged();
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let known = last.and_then(|id| id.parse().ok());

@@ -61,24 +61,24 @@ pub(crate) struct CommitParams {
 
 /// Returns the view of the stages that the caller may see.
 pub(super) async fn view(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
-    let mut report = site.fleet_report(&caller);
-    report.subjects = site.reader().subjects(report.commits()).await;
+    let mut report = context.fleet_report(&caller);
+    report.subjects = context.reader().subjects(report.commits()).await;
     answer::json(StatusCode::OK, &Reply::ok(report))
 }
 
 /// Returns the plans of a commit, with identical ones folded.
 pub(super) async fn plan(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     planned: Result<Query<PlanParams>, QueryRejection>,
 ) -> Response {
     let Ok(Query(planned)) = planned else {
         return answer::problem(&Problem::usage("`stage` and `commit` may each be given once"));
     };
-    match site.fleet_plan(&caller, &planned).await {
+    match context.fleet_plan(&caller, &planned).await {
         Ok((_, plan)) => answer::json(StatusCode::OK, &Reply::ok(plan)),
         Err(problem) => answer::problem(&problem),
     }
@@ -86,13 +86,13 @@ pub(super) async fn plan(
 
 /// Returns the progress of a commit in the stages that the caller may see.
 pub(super) async fn progress(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Response {
     let found = async {
         let Query(followed) = followed.map_err(|_| Problem::usage("`revision` must be given once"))?;
-        let (commit, facts) = site.followed(&followed.revision).await?;
+        let (commit, facts) = context.followed(&followed.revision).await?;
         Ok(caller.progress(&facts, &facts.views(Timestamp::now()), &commit))
     };
     match found.await {
@@ -104,11 +104,11 @@ pub(super) async fn progress(
 /// Handles an action on a stage or on all clusters.
 pub(super) async fn post(
     Extension(kind): Extension<ActionKind>,
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     body: Bytes,
 ) -> Response {
-    match async { site.act(&caller, kind, actions::body(&body)?).await }.await {
+    match async { context.act(&caller, kind, actions::body(&body)?).await }.await {
         Ok(report) if report.exit() == Exit::Done => answer::json(StatusCode::ACCEPTED, &report.reply()),
         Ok(report) => answer::json(StatusCode::SERVICE_UNAVAILABLE, &report.reply()),
         Err(problem) => answer::problem(&problem),
@@ -220,11 +220,9 @@ impl RequestContext {
         requested: UnresolvedCommitRequest<'_>,
         request: &ActionRequest,
     ) -> Result<Submitted, Problem> {
-        let (role, reason, facts) = (
-            request.action.role(),
-            request.reason.as_deref(),
-            self.fleet.promoter.facts(),
-        );
+        let role = request.action.role();
+        let reason = request.reason.as_deref();
+        let facts = self.fleet.promoter.facts();
         check_reason(requested.action, reason)?;
         if let Some(stage) = requested.stage {
             self.permits(caller, &facts, Some(stage_named(&facts.stages, stage)?), role)?;

@@ -112,27 +112,31 @@ impl Caller {
 /// Checks a request against the route's access policy and the limits, and then runs the route.
 pub(super) async fn admit(
     State((admits, reach)): State<(AccessPolicy, RouteScope)>,
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     request: Request,
     next: Next,
 ) -> Response {
-    let generation = site.changes().get().generation();
+    let generation = context.changes().get().generation();
     let (parts, body) = request.into_parts();
-    let caller = match admitted(&site, (admits, reach), &parts).await {
+    let caller = match admitted(&context, admits, reach, &parts).await {
         Ok(holder) => Caller { holder, generation },
         Err(refused) => return *refused,
     };
     let mut request = Request::from_parts(parts, body);
     // Health checks and webhooks are exempt, so that other clients on the same machine cannot crowd them out.
     let is_limited = !matches!(admits, AccessPolicy::SignedWebhooks | AccessPolicy::Everybody);
-    if is_limited && !site.requests.allows(peer_of(&site, &request), Instant::now()) {
+    if is_limited
+        && !context
+            .requests
+            .allows(peer_of(&context, &request), Instant::now())
+    {
         return answer::too_many("too many requests", 1);
     }
     request.extensions_mut().insert(caller.clone());
-    let away = || site.handle.snapshot().away;
+    let outage = || context.handle.snapshot().outage;
     if admits == AccessPolicy::SignedWebhooks {
         // The route verifies a large body while it arrives.
-        return with_timeout_and_recovery(next.run(request), hook::BODY_MAX, away).await;
+        return with_timeout_and_recovery(next.run(request), hook::BODY_MAX, outage).await;
     }
     let limit = if admits == AccessPolicy::SigningOn {
         SIGN_ON_MAX
@@ -140,7 +144,7 @@ pub(super) async fn admit(
         ANSWER_MAX
     };
     let mut response = match with_body(request).await {
-        Ok(request) => with_timeout_and_recovery(next.run(request), limit, away).await,
+        Ok(request) => with_timeout_and_recovery(next.run(request), limit, outage).await,
         Err(refused) => refused,
     };
     if matches!(
@@ -153,23 +157,24 @@ pub(super) async fn admit(
     response
 }
 
-fn peer_of(site: &RequestContext, request: &Request) -> IpAddr {
+fn peer_of(context: &RequestContext, request: &Request) -> IpAddr {
     let peer = request.extensions().get::<Peer>();
-    peer.map_or(site.address.ip(), |peer| peer.0)
+    peer.map_or(context.address.ip(), |peer| peer.0)
 }
 
 /// Authenticates and authorizes a request, and returns its token holder or the error response.
 async fn admitted(
-    site: &RequestContext,
-    (admits, reach): (AccessPolicy, RouteScope),
+    context: &RequestContext,
+    admits: AccessPolicy,
+    reach: RouteScope,
     request: &Parts,
 ) -> Result<Option<TokenHolder>, Box<Response>> {
     let headers = &request.headers;
     let host = browser::host(&request.uri, headers).unwrap_or_default();
-    let is_ours = browser::is_ours(host, site.address, &site.server_config.borrow().hosts);
+    let is_ours = browser::is_ours(host, context.address, &context.server_config.borrow().hosts);
     if !matches!(admits, AccessPolicy::Everybody | AccessPolicy::Metrics) && !is_ours {
         if admits == AccessPolicy::SignedWebhooks {
-            site.log_refusal(Refusal::OtherHost);
+            context.log_refusal(Refusal::OtherHost);
         }
         let hint = "add this server's names to `hosts` in [serve]";
         let refused = answer::refusal(StatusCode::MISDIRECTED_REQUEST, "unknown Host header", Some(hint));
@@ -177,7 +182,7 @@ async fn admitted(
     }
     let action = match admits {
         AccessPolicy::Everybody | AccessPolicy::SignedWebhooks => return Ok(None),
-        AccessPolicy::Metrics if site.server_config.borrow().has_open_metrics => return Ok(None),
+        AccessPolicy::Metrics if context.server_config.borrow().has_open_metrics => return Ok(None),
         AccessPolicy::Anonymous | AccessPolicy::SigningOn => {
             return if request.method.is_safe() || browser::is_from_here(headers, host) {
                 Ok(None)
@@ -189,7 +194,7 @@ async fn admitted(
         AccessPolicy::Form(_) if request.method.is_safe() => Role::Viewer,
         AccessPolicy::Form(action) | AccessPolicy::May(action) => action,
     };
-    let shown = shown(site, headers).await;
+    let shown = shown(context, headers).await;
     // Without tokens, a viewer's form needs no cookie, so any site could submit it.
     let is_ambient = match shown {
         Credentials::Cookie(_) => true,
@@ -199,7 +204,7 @@ async fn admitted(
     if is_ambient && !request.method.is_safe() && !browser::is_from_here(headers, host) {
         return Err(elsewhere().into());
     }
-    permitted(site, shown, (action, reach)).map_err(|refused| match admits {
+    permitted(context, shown, action, reach).map_err(|refused| match admits {
         AccessPolicy::Readers | AccessPolicy::Form(_)
             if request.method.is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
@@ -227,10 +232,10 @@ enum Credentials {
 
 /// Returns the credentials of a request. A proxy with its own authentication may add an `Authorization` header, which
 /// must not hide a login.
-async fn shown(site: &RequestContext, headers: &HeaderMap) -> Credentials {
+async fn shown(context: &RequestContext, headers: &HeaderMap) -> Credentials {
     let token = headers.get(header::AUTHORIZATION).and_then(bearer);
     if let Some(token) = token {
-        let holder = site
+        let holder = context
             .server_config
             .borrow()
             .tokens
@@ -240,16 +245,16 @@ async fn shown(site: &RequestContext, headers: &HeaderMap) -> Credentials {
             return Credentials::Token(holder.ok_or_else(|| Rejection::Invalid(WRONG.to_owned())));
         }
     }
-    if let Some(login) = site.logins(headers).into_iter().next() {
+    if let Some(login) = context.logins(headers).into_iter().next() {
         return Credentials::Cookie(login.holder);
     }
-    let Some((token, oidc)) = token.zip(site.oidc()) else {
+    let Some((token, oidc)) = token.zip(context.oidc()) else {
         return Credentials::Nothing;
     };
     // A proxy may add the token for any page that the browser is on.
     let is_cross_site = headers
         .get("sec-fetch-site")
-        .is_some_and(|site| site != "same-origin");
+        .is_some_and(|context| context != "same-origin");
     match oidc.bearer(token).await {
         Some(Ok(holder)) if is_cross_site => Credentials::Cookie(holder),
         Some(verified) => Credentials::Token(verified),
@@ -266,9 +271,10 @@ fn bearer(line: &HeaderValue) -> Option<&str> {
 ///
 /// Invalid bearer tokens are not rate-limited: 128 random bits cannot be guessed, and all clients may share one proxy.
 fn permitted(
-    site: &RequestContext,
+    context: &RequestContext,
     shown: Credentials,
-    (action, reach): (Role, RouteScope),
+    action: Role,
+    reach: RouteScope,
 ) -> Result<Option<TokenHolder>, Response> {
     let holder = match shown {
         Credentials::Nothing => None,
@@ -278,20 +284,20 @@ fn permitted(
             return Err(answer::refusal(status_of(&other), &other.to_string(), None));
         }
     };
-    let is_of_one = site.is_chosen && reach != RouteScope::Fleet;
+    let is_of_one = context.is_chosen && reach != RouteScope::Fleet;
     let holder = holder.map(|it| {
         if is_of_one {
-            it.within(site.cluster.stage.as_deref())
+            it.within(context.cluster.stage.as_deref())
         } else {
             Ok(it)
         }
     });
-    let tokens = &site.server_config.borrow().tokens;
+    let tokens = &context.server_config.borrow().tokens;
     match holder
         .transpose()
         .and_then(|holder| judge(holder.as_ref(), action, tokens).map(|()| holder))
     {
-        Ok(_) if reach == RouteScope::Cluster && !site.is_chosen => {
+        Ok(_) if reach == RouteScope::Cluster && !context.is_chosen => {
             let problem = Problem::usage("this daemon has several clusters, and the request names none");
             Err(answer::problem(&problem.with_hint("pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below /clusters/NAME/")))
         }
@@ -306,7 +312,8 @@ fn permitted(
 impl RequestContext {
     /// Returns the valid logins among the cookies of a request.
     pub(super) fn logins(&self, headers: &HeaderMap) -> Vec<Login> {
-        let (server_config, now) = (self.server_config.borrow(), Timestamp::now().as_second());
+        let server_config = self.server_config.borrow();
+        let now = Timestamp::now().as_second();
         let logins = browser::sessions(headers).filter_map(|cookie| {
             let signed_on = || sessions::open_holder(cookie, server_config.oidc.as_deref()?, now);
             sessions::open(cookie, &server_config.tokens, now).or_else(signed_on)
@@ -370,12 +377,12 @@ async fn with_body(request: Request) -> Result<Request, Response> {
     }
 }
 
-/// Awaits a response, and turns a timeout or a panic into an error response. `away` returns the reason if ZooKeeper is
+/// Awaits a response, and turns a timeout or a panic into an error response. `outage` returns the reason if ZooKeeper is
 /// unreachable.
 async fn with_timeout_and_recovery(
     answer: impl Future<Output = Response>,
     limit: Duration,
-    away: impl FnOnce() -> Option<String>,
+    outage: impl FnOnce() -> Option<String>,
 ) -> Response {
     let caught = AssertUnwindSafe(answer).catch_unwind();
     match tokio::time::timeout(limit, caught).await {
@@ -385,7 +392,7 @@ async fn with_timeout_and_recovery(
             let refusal = |reason: &str, hint: &str| {
                 answer::refusal(StatusCode::SERVICE_UNAVAILABLE, reason, Some(hint))
             };
-            if let Some(reason) = away() {
+            if let Some(reason) = outage() {
                 return refusal(&reason, &sentence(&Retry::AtOnce.into(), Command::Serve));
             }
             let mut response = refusal(
@@ -410,9 +417,9 @@ mod tests {
         assert_eq!(panics.status(), StatusCode::INTERNAL_SERVER_ERROR);
         let hangs = with_timeout_and_recovery(std::future::pending(), Duration::ZERO, || None).await;
         assert_eq!(hangs.status(), StatusCode::SERVICE_UNAVAILABLE);
-        let away = || Some("no server answers".to_owned());
-        let away = with_timeout_and_recovery(std::future::pending(), Duration::ZERO, away).await;
-        let said = to_bytes(away.into_body(), BODY_BYTES_MAX).await.unwrap();
+        let outage = || Some("no server answers".to_owned());
+        let outage = with_timeout_and_recovery(std::future::pending(), Duration::ZERO, outage).await;
+        let said = to_bytes(outage.into_body(), BODY_BYTES_MAX).await.unwrap();
         assert!(
             String::from_utf8_lossy(&said).contains("no server answers"),
             "{said:?}"

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a_peer_has_its_own_count_which_is_forgotten() {
-        let (limiter, now) = (Limiter::new(10, SECOND), Instant::now());
+        let limiter = Limiter::new(10, SECOND);
+        let now = Instant::now();
         assert_eq!(uses(&limiter, "10.0.0.1", now), 10);
         assert_eq!(uses(&limiter, "10.0.0.1", now), 0);
         assert_eq!(uses(&limiter, "::ffff:10.0.0.1", now), 0);
@@ -88,7 +89,8 @@ mod tests {
 
     #[test]
     fn whoever_comes_from_everywhere_takes_no_memory() {
-        let (limiter, now) = (Limiter::new(10, SECOND), Instant::now());
+        let limiter = Limiter::new(10, SECOND);
+        let now = Instant::now();
         for number in 0..20_000_u32 {
             limiter.allows(Ipv4Addr::from(0x0a00_0000 + number).into(), now);
         }

@@ -34,11 +34,11 @@ struct Login {
 
 /// Returns the page that asks for a token.
 pub(super) async fn ask(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     RawQuery(query): RawQuery,
 ) -> Response {
     page(
-        &site,
+        &context,
         StatusCode::OK,
         "",
         next(&form::fields(&query.unwrap_or_default())),
@@ -47,7 +47,7 @@ pub(super) async fn ask(
 
 /// Begins a session if the form contains a valid token.
 pub(super) async fn begin(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(Peer(peer)): Extension<Peer>,
     Extension(prefix): Extension<Prefix>,
     headers: HeaderMap,
@@ -56,18 +56,23 @@ pub(super) async fn begin(
     let fields = form::fields(&body);
     // A pasted token may have surrounding whitespace.
     let token = form::field(&fields, "token").unwrap_or_default().trim();
-    if site
+    if context
         .server_config
         .borrow()
         .tokens
         .holder(&TokenHash::of(token))
         .is_none()
     {
-        return if site.count_invalid_token(peer) {
-            page(&site, StatusCode::UNAUTHORIZED, "Invalid token.", next(&fields))
+        return if context.count_invalid_token(peer) {
+            page(
+                &context,
+                StatusCode::UNAUTHORIZED,
+                "Invalid token.",
+                next(&fields),
+            )
         } else {
             page(
-                &site,
+                &context,
                 StatusCode::TOO_MANY_REQUESTS,
                 "Too many failed attempts. Try again in a minute.",
                 next(&fields),
@@ -78,7 +83,7 @@ pub(super) async fn begin(
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
     let cookie = browser::cookie(
-        &identity(&site, &headers, &prefix),
+        &identity(&context, &headers, &prefix),
         &session,
         SESSION_MAX.as_secs(),
     );
@@ -96,44 +101,45 @@ pub(super) fn next(fields: &[(String, String)]) -> &str {
 
 /// Ends the session of a browser.
 pub(super) async fn end(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(prefix): Extension<Prefix>,
     headers: HeaderMap,
 ) -> Response {
     // Every replica reads every cluster, so one that is reachable is enough.
-    let mut handles = site.fleet.clusters.iter().map(|cluster| &cluster.handle);
+    let mut handles = context.fleet.clusters.iter().map(|cluster| &cluster.handle);
     let handle = handles
-        .find(|handle| handle.snapshot().away.is_none())
-        .unwrap_or(&site.handle);
+        .find(|handle| handle.snapshot().outage.is_none())
+        .unwrap_or(&context.handle);
     join_all(
-        site.logins(&headers)
+        context
+            .logins(&headers)
             .into_iter()
             .map(|login| handle.log_out(login.id)),
     )
     .await;
-    let cookie = browser::cookie(&identity(&site, &headers, &prefix), "", 0);
+    let cookie = browser::cookie(&identity(&context, &headers, &prefix), "", 0);
     ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
 }
 
 /// Returns the string that distinguishes this daemon from others that a browser reaches by the same host name.
-pub(super) fn identity(site: &RequestContext, headers: &HeaderMap, prefix: &Prefix) -> String {
+pub(super) fn identity(context: &RequestContext, headers: &HeaderMap, prefix: &Prefix) -> String {
     format!(
         "{:?}{} {}",
         headers.get(header::HOST),
         prefix.0,
-        site.server_config.borrow().title
+        context.server_config.borrow().title
     )
 }
 
 /// Returns the sign-in page with an error.
-pub(super) fn page(site: &RequestContext, status: StatusCode, wrong: &str, next: &str) -> Response {
-    let needs_proxy = !site.address.ip().is_loopback() && site.server_config.borrow().tls.is_none();
+pub(super) fn page(context: &RequestContext, status: StatusCode, wrong: &str, next: &str) -> Response {
+    let needs_proxy = !context.address.ip().is_loopback() && context.server_config.borrow().tls.is_none();
     show(
         status,
         &Login {
             frame: Frame::bare("Sign in"),
             wrong: wrong.to_owned(),
-            sign_on: site
+            sign_on: context
                 .oidc()
                 .map(|_| form::address("/login/oidc", &[("next", next)])),
             next: next.to_owned(),

@@ -231,7 +231,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Znodes that drift again after every heal",
         report.contested.len(),
     );
-    let connected = snapshot.away.is_none() && report.observed_at.is_some();
+    let connected = snapshot.outage.is_none() && report.observed_at.is_some();
     gauge(
         registry,
         "zookeeper_connected",

@@ -138,7 +138,8 @@ impl RequestContext {
     /// Returns the options with which a page's reader reaches its cluster from a terminal. Without tokens, a daemon is
     /// read-only and local.
     fn invocation(&self) -> Invocation {
-        let (server_config, mut invocation) = (self.server_config.borrow(), Invocation::default());
+        let server_config = self.server_config.borrow();
+        let mut invocation = Invocation::default();
         if server_config.tokens.are_required() {
             invocation.add(Scope::Server, "--server", Some(&self.url));
         } else {
@@ -192,9 +193,10 @@ impl Server {
 }
 
 /// Serves until `cancel` is cancelled, and then closes all open connections.
-pub async fn serve(listener: TcpListener, site: Server, cancel: &CancellationToken) {
-    let site = Arc::new(site);
-    let (own, cancel) = (Arc::clone(&site), cancel.clone());
+pub async fn serve(listener: TcpListener, context: Server, cancel: &CancellationToken) {
+    let context = Arc::new(context);
+    let own = Arc::clone(&context);
+    let cancel = cancel.clone();
     // Accept in a separate task: the caller's thread compares entire trees, which must not delay connections.
     let accepting = tokio::spawn(async move { accept(listener, &own, &cancel).await });
     if let Err(Ok(panic)) = accepting.await.map_err(JoinError::try_into_panic) {
@@ -202,8 +204,8 @@ pub async fn serve(listener: TcpListener, site: Server, cancel: &CancellationTok
     }
 }
 
-async fn accept(listener: TcpListener, site: &Arc<Server>, cancel: &CancellationToken) {
-    let routes = routes::routes(site);
+async fn accept(listener: TcpListener, context: &Arc<Server>, cancel: &CancellationToken) {
+    let routes = routes::routes(context);
     let connections = connections::Connections::default();
     loop {
         let accepted = tokio::select! {
@@ -217,9 +219,10 @@ async fn accept(listener: TcpListener, site: &Arc<Server>, cancel: &Cancellation
         };
         // Events are small writes that must be sent at once.
         let _ = stream.set_nodelay(true);
-        let (routes, cancel) = (routes.clone(), cancel.child_token());
+        let routes = routes.clone();
+        let cancel = cancel.child_token();
         let place = connections.admit(peer.ip(), cancel.clone());
-        let tls = site.server_config.borrow().tls.clone();
+        let tls = context.server_config.borrow().tls.clone();
         tokio::spawn(async move {
             let talking = async {
                 match tls {

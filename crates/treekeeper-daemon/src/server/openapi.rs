@@ -26,7 +26,8 @@ pub(super) fn document(operations: &[Operation], error: Shape) -> Value {
     let mut answers = settings
         .with(|it| it.definitions_path = "/components/schemas".into())
         .into_generator();
-    let (mut paths, mut schemas) = (Map::new(), Map::new());
+    let mut paths = Map::new();
+    let mut schemas = Map::new();
     for (name, shape) in operations
         .iter()
         .filter_map(|operation| operation.answer)

@@ -38,8 +38,8 @@ pub(super) async fn below(State(server): State<Arc<Server>>, mut request: Reques
         // The proxy may not have stripped the prefix.
         replace_start(&mut request, &prefix, "");
     }
-    let (site, cluster) = choose(server, &mut request, &prefix);
-    request.extensions_mut().insert(Arc::new(site));
+    let (context, cluster) = choose(server, &mut request, &prefix);
+    request.extensions_mut().insert(Arc::new(context));
     request.extensions_mut().insert(Prefix(prefix.clone()));
     request.extensions_mut().insert(cluster.clone());
     let response = next.run(request).await;
@@ -77,7 +77,8 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
     }
     let cluster = Arc::clone(named.unwrap_or(&fleet.clusters[0]));
     let url = {
-        let (server_config, headers) = (server.server_config.borrow(), request.headers());
+        let server_config = server.server_config.borrow();
+        let headers = request.headers();
         let is_secure =
             server_config.tls.is_some() || headers.get("x-forwarded-proto").is_some_and(|it| it == "https");
         let host = super::browser::host(request.uri(), headers).unwrap_or_default();

@@ -84,11 +84,11 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
 }
 
 /// Returns all routes behind their gates.
-pub(super) fn routes(site: &Arc<Server>) -> Router {
+pub(super) fn routes(context: &Arc<Server>) -> Router {
     let gate = |admits, reach| middleware::from_fn_with_state((admits, reach), admit);
     let mut router = Router::new();
     for (path, admits, methods) in table() {
-        let counted = middleware::from_fn_with_state((Arc::clone(site), path), count);
+        let counted = middleware::from_fn_with_state((Arc::clone(context), path), count);
         router = router.route(
             path,
             methods.layer(gate(admits, RouteScope::of(path))).layer(counted),
@@ -101,17 +101,17 @@ pub(super) fn routes(site: &Arc<Server>) -> Router {
     // A layer on the router itself would run only after routing.
     Router::new()
         .fallback_service(router)
-        .layer(middleware::from_fn_with_state(Arc::clone(site), prefix::below))
+        .layer(middleware::from_fn_with_state(Arc::clone(context), prefix::below))
 }
 
 /// Counts a route's responses by status.
 async fn count(
-    State((site, path)): State<(Arc<Server>, &'static str)>,
+    State((context, path)): State<(Arc<Server>, &'static str)>,
     request: Request,
     next: Next,
 ) -> Response {
     let response = next.run(request).await;
-    site.answered.count(path, response.status());
+    context.answered.count(path, response.status());
     response
 }
 
@@ -143,8 +143,8 @@ async fn nothing(uri: Uri) -> Response {
     answer::refusal(StatusCode::NOT_FOUND, "not found", None)
 }
 
-async fn live(Extension(site): Extension<Arc<RequestContext>>) -> Response {
-    if site.clusters().iter().all(|cluster| cluster.handle.is_alive()) {
+async fn live(Extension(context): Extension<Arc<RequestContext>>) -> Response {
+    if context.clusters().iter().all(|cluster| cluster.handle.is_alive()) {
         "ok\n".into_response()
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "the daemon is unresponsive\n").into_response()
@@ -152,13 +152,13 @@ async fn live(Extension(site): Extension<Arc<RequestContext>>) -> Response {
 }
 
 /// The readiness check. An unreachable git is reported, but does not fail the check, because the last good tree stays.
-async fn ready(Extension(site): Extension<Arc<RequestContext>>, RawQuery(query): RawQuery) -> Response {
+async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(query): RawQuery) -> Response {
     // One readable cluster is enough: the dashboard is needed most when others are down.
-    let snapshots = site.clusters().iter().map(|cluster| cluster.handle.snapshot());
+    let snapshots = context.clusters().iter().map(|cluster| cluster.handle.snapshot());
     let snapshot = snapshots
-        .min_by_key(|it| it.away.is_some() || it.report.observed_at.is_none())
+        .min_by_key(|it| it.outage.is_some() || it.report.observed_at.is_none())
         .unwrap_or_default();
-    let cluster = match (&snapshot.away, &snapshot.report.observed_at) {
+    let cluster = match (&snapshot.outage, &snapshot.report.observed_at) {
         (Some(why), _) => Some(why.clone()),
         (None, None) => Some("the cluster has not been read yet".to_owned()),
         (None, Some(_)) => None,
@@ -181,16 +181,17 @@ async fn ready(Extension(site): Extension<Arc<RequestContext>>, RawQuery(query):
 }
 
 async fn measured(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    let is_fleet = !site.fleet.sources.is_empty();
-    let clusters = site
+    let is_fleet = !context.fleet.sources.is_empty();
+    let clusters = context
         .clusters()
         .iter()
         .filter(|cluster| caller.sees(cluster.stage.as_deref()));
-    let (facts, mut backlogs) = (site.fleet.promoter.facts(), site.fleet.promoter.backlogs());
+    let facts = context.fleet.promoter.facts();
+    let mut backlogs = context.fleet.promoter.backlogs();
     backlogs.retain(|stage, _| caller.sees(Some(stage)));
     let measured = MetricSources {
         stages: (&facts, &backlogs),
@@ -199,12 +200,12 @@ async fn measured(
             .collect(),
         is_fleet,
         git: if is_fleet {
-            &site.fleet.git
+            &context.fleet.git
         } else {
-            &site.handle.measures().git
+            &context.handle.measures().git
         },
-        hooks: &site.hooks,
-        requests: &site.answered,
+        hooks: &context.hooks,
+        requests: &context.answered,
     };
     match measured.text() {
         Ok(text) => (kind, text).into_response(),

@@ -124,7 +124,8 @@ mod tests {
     #[test]
     fn the_tokens_file_is_not_enough_to_forge_a_login() {
         let (_, tokens) = token(1);
-        let (nonce, mut sealed) = ([0; NONCE_LEN], b"99 tk_guessed".to_vec());
+        let nonce = [0; NONCE_LEN];
+        let mut sealed = b"99 tk_guessed".to_vec();
         let key = key(&tokens.hashes().next().unwrap().login_key()).unwrap();
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut sealed)
             .unwrap();

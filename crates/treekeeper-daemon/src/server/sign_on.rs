@@ -39,12 +39,12 @@ struct SignedOn {
 
 /// Sends the browser to the provider.
 pub(super) async fn begin(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(prefix): Extension<Prefix>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
-    let Some(oidc) = site.oidc() else {
+    let Some(oidc) = context.oidc() else {
         return Redirect::to("/login").into_response();
     };
     let fields = form::fields(uri.query().unwrap_or_default());
@@ -58,7 +58,7 @@ pub(super) async fn begin(
         let is_proxied = headers
             .get("x-forwarded-proto")
             .is_some_and(|scheme| scheme == "https");
-        let is_plain = is_loopback && !is_proxied && site.server_config.borrow().tls.is_none();
+        let is_plain = is_loopback && !is_proxied && context.server_config.borrow().tls.is_none();
         format!(
             "http{}://{host}{}/login/callback",
             if is_plain { "" } else { "s" },
@@ -73,24 +73,22 @@ pub(super) async fn begin(
             let cookie = browser::pending_cookie(&pending.state, &sealed, PENDING_MAX.as_secs());
             ([(header::SET_COOKIE, cookie)], Redirect::to(&url)).into_response()
         }
-        Err(rejection) => failed(&site, &rejection, next),
+        Err(rejection) => failed(&context, &rejection, next),
     }
 }
 
 /// Finishes a sign-in that this browser has begun.
 pub(super) async fn callback(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(Peer(peer)): Extension<Peer>,
     Extension(prefix): Extension<Prefix>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let (fields, now) = (
-        form::fields(&query.unwrap_or_default()),
-        Timestamp::now().as_second(),
-    );
+    let fields = form::fields(&query.unwrap_or_default());
+    let now = Timestamp::now().as_second();
     let field = |name| form::field(&fields, name);
-    let begun = site.oidc().and_then(|oidc| {
+    let begun = context.oidc().and_then(|oidc| {
         let texts = browser::pending(&headers)
             .filter_map(|cookie| sessions::decrypt(&oidc.key(PENDING), cookie, now));
         let mut all = texts.filter_map(|(text, _)| serde_json::from_str::<Pending>(&text).ok());
@@ -101,7 +99,7 @@ pub(super) async fn callback(
     });
     let Some((pending, oidc)) = begun else {
         let wrong = "This sign-in has expired, or began in another browser or at another address. Try again.";
-        return login::page(&site, StatusCode::BAD_REQUEST, wrong, "/");
+        return login::page(&context, StatusCode::BAD_REQUEST, wrong, "/");
     };
     let holder = match field("code") {
         Some(code) => oidc.redeem(code, &pending).await,
@@ -118,14 +116,14 @@ pub(super) async fn callback(
         Ok(None) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Err(rejection) => {
             // Anyone can cause these failures, so their logging has the same rate limit as invalid tokens.
-            if site.count_invalid_token(peer) {
+            if context.count_invalid_token(peer) {
                 tracing::warn!(target: NOTE, "a sign-in failed: {rejection}");
             }
-            return ([used], failed(&site, &rejection, &pending.next)).into_response();
+            return ([used], failed(&context, &rejection, &pending.next)).into_response();
         }
     };
     let cookie = browser::cookie(
-        &login::identity(&site, &headers, &prefix),
+        &login::identity(&context, &headers, &prefix),
         &session,
         SESSION_MAX.as_secs(),
     );
@@ -151,19 +149,17 @@ fn pending(oidc: &Oidc, redirect_url: String, next: &str) -> Option<(Pending, St
         redirect_url,
         next: next.to_owned(),
     };
-    let (text, now) = (
-        serde_json::to_string(&pending).ok()?,
-        Timestamp::now().as_second(),
-    );
+    let text = serde_json::to_string(&pending).ok()?;
+    let now = Timestamp::now().as_second();
     Some((
         pending,
         sessions::encrypt(&oidc.key(PENDING), &text, now, PENDING_MAX)?,
     ))
 }
 
-fn failed(site: &RequestContext, rejection: &Rejection, next: &str) -> Response {
+fn failed(context: &RequestContext, rejection: &Rejection, next: &str) -> Response {
     login::page(
-        site,
+        context,
         status_of(rejection),
         &format!("Single sign-on failed: {rejection}."),
         next,

@@ -54,7 +54,7 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
 
 fn verdict(member: &Member) -> &'static str {
     let latest = member
-        .standing
+        .health
         .ledger
         .latest()
         .filter(|_| member.unavailable.is_none());

@@ -72,7 +72,8 @@ impl ActionHandler {
             answer,
         }: PendingAction,
     ) {
-        let (service, mut link) = (self.controls.settings.get().service.acting(&request, None), None);
+        let service = self.controls.settings.get().service.acting(&request, None);
+        let mut connection = None;
         let taken = match &request.action {
             // An abort needs no session, so that it also works on an operation that hangs.
             Action::Abort if self.snapshot.borrow().is_leader => {
@@ -81,7 +82,7 @@ impl ActionHandler {
                 Ok(ActionHandling::Done(aborted(is_running)))
             }
             _ => match Connection::open(service.connection_options()).await {
-                Ok(opened) => take(&service, link.insert(opened), &request, &entry.id).await,
+                Ok(opened) => take(&service, connection.insert(opened), &request, &entry.id).await,
                 Err(error) => Err(error.into()),
             },
         };
@@ -103,17 +104,17 @@ impl ActionHandler {
             });
         };
         let recording = async {
-            self.record(&service, link.as_ref(), &entry).await;
+            self.record(&service, connection.as_ref(), &entry).await;
             drop(recorded);
         };
         tokio::join!(answering, recording);
-        if let Some(link) = link {
-            link.close().await;
+        if let Some(connection) = connection {
+            connection.close().await;
         }
     }
 
-    async fn record(&self, service: &ClusterService, link: Option<&Connection>, entry: &AuditEntry) {
-        match service.record(link, entry).await {
+    async fn record(&self, service: &ClusterService, connection: Option<&Connection>, entry: &AuditEntry) {
+        match service.record(connection, entry).await {
             Ok(()) => self.journal.changed(&[Topic::Activity]),
             Err(problem) => {
                 tracing::warn!(target: NOTE, "cannot record action {} in the audit log: {problem}", entry.id)
@@ -125,24 +126,25 @@ impl ActionHandler {
 /// Runs an action, or queues it for the leader.
 async fn take(
     service: &ClusterService,
-    link: &mut Connection,
+    connection: &mut Connection,
     request: &ActionRequest,
     id: &str,
 ) -> Result<ActionHandling, Problem> {
     if request.action.takes_lock() || request.action == Action::Abort {
-        return Ok(queue(link.session(), request, id)
+        return Ok(queue(connection.session(), request, id)
             .await?
             .map_or(ActionHandling::Queued, ActionHandling::Done));
     }
     let (updates, _) = engine::updates();
-    let (updates, cancel) = (&updates, &CancellationToken::new());
+    let updates = &updates;
+    let cancel = &CancellationToken::new();
     let ActionResult {
         conclusion, problem, ..
     } = Box::pin(service.perform(
         request,
         Some(id),
         &mut Run {
-            link,
+            connection,
             updates,
             cancel,
         },

@@ -106,7 +106,7 @@ impl Fleet {
     pub async fn refresh_stopped(&self) {
         let facts = self.promoter.facts();
         let is_stopped = |member: &&Member| {
-            let has_stop = matches!(member.standing.trouble, Some((ClusterBlocker::Stopped, _)));
+            let has_stop = matches!(member.health.trouble, Some((ClusterBlocker::Stopped, _)));
             member.unavailable.is_none() && (has_stop || facts.stop_due(member).is_some())
         };
 
@@ -166,10 +166,8 @@ impl Fleet {
             return Ok(commit);
         }
         self.refresh().await;
-        let (service, name) = (
-            self.clusters[0].handle.settings.borrow().service(),
-            name.to_owned(),
-        );
+        let service = self.clusters[0].handle.settings.borrow().service();
+        let name = name.to_owned();
         let resolved = on_thread(async move || service.resolve(Some(&name), &CancellationToken::new()).await);
         let resolved = resolved
             .await
@@ -183,22 +181,22 @@ impl Fleet {
     /// Returns, for each cluster of a stage, the changes from the commit that `before` names to `commit`.
     pub async fn changes(
         &self,
-        (facts, stage): (&Facts, usize),
+        facts: &Facts,
+        stage: usize,
         commit: &Revision,
         before: impl Fn(&Member) -> Option<Revision>,
     ) -> FleetPlan {
         // One cluster answers for all that have the same trees, and a reachable one if there is any.
         let mut members: Vec<&Member> = facts.members_of(stage).collect();
         members.sort_by_key(|it| it.unavailable.is_some());
-        let (mut groups, mut places) = (Vec::<(&Cluster, Repository, Option<Revision>)>::new(), Vec::new());
+        let mut groups = Vec::<(&Cluster, Repository, Option<Revision>)>::new();
+        let mut places = Vec::new();
         for (member, cluster) in members
             .into_iter()
             .filter_map(|it| Some((it, self.cluster(&it.name)?)))
         {
-            let (repository, before) = (
-                cluster.handle.settings.borrow().repository.clone(),
-                before(member),
-            );
+            let repository = cluster.handle.settings.borrow().repository.clone();
+            let before = before(member);
             let place = groups
                 .iter()
                 .position(|it| it.2 == before && it.1.is_shared_with(&repository));
@@ -238,10 +236,8 @@ impl Fleet {
                 .tip()
                 .filter(|_| cluster.stage.is_some())
                 .map(Revision::to_string);
-            let (revision, fetch) = (
-                preview.revision.clone().or(tip),
-                preview.fetch && self.sources.is_empty(),
-            );
+            let revision = preview.revision.clone().or(tip);
+            let fetch = preview.fetch && self.sources.is_empty();
             let query = Query::Plan(Preview::Sync(SyncPreview {
                 revision,
                 fetch,
@@ -293,10 +289,11 @@ impl Fleet {
     /// returned and the action continues.
     pub async fn act(self: &Arc<Fleet>, action: FleetAction) -> FleetActionReport {
         let action = Arc::new(action);
-        let (fleet, running) = (Arc::clone(self), Arc::clone(&action));
+        let fleet = Arc::clone(self);
+        let running = Arc::clone(&action);
         let done = on_thread(async move || {
             let mut clusters: Vec<&Cluster> = fleet.clusters.iter().map(Arc::as_ref).collect();
-            clusters.sort_by_key(|it| it.handle.snapshot.borrow().away.is_some());
+            clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
             if running.request().action.takes_lock() {
                 let queue = async |it: &Cluster| {
                     running.note(&it.name, it.handle.submit(running.request().clone()).await.entry)
@@ -335,9 +332,9 @@ impl Cluster {
     async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let answer = tokio::time::timeout(PLAN_MAX, self.reader.read(query)).await;
         answer.unwrap_or_else(|_| {
-            let away = self.handle.snapshot().away;
+            let outage = self.handle.snapshot().outage;
             Err(Problem::error(
-                away.unwrap_or("the plan is not ready yet; try again".to_owned()),
+                outage.unwrap_or("the plan is not ready yet; try again".to_owned()),
             ))
         })
     }

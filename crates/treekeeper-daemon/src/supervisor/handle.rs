@@ -36,7 +36,7 @@ pub struct Snapshot {
     pub report: ClusterStatus,
     pub counters: Counters,
     /// Why the cluster can't be read now.
-    pub away: Option<String>,
+    pub outage: Option<String>,
     /// The first znodes that others have changed since the deployed commit.
     pub drifted: Arc<[ZnodePath]>,
     /// Whether this replica deploys and notifies; also while no replica has been elected.
@@ -97,10 +97,8 @@ impl Handle {
 
     /// Ends a login, and waits at most 4 s for ZooKeeper to share that with the other replicas.
     pub async fn log_out(&self, id: String) {
-        let (logouts, connection) = (
-            self.logouts.clone(),
-            self.settings.borrow().syncer.connection.clone(),
-        );
+        let logouts = self.logouts.clone();
+        let connection = self.settings.borrow().syncer.connection.clone();
         let runtime = tokio::runtime::Handle::current();
         // The futures of a session cannot be sent to another thread.
         let shared = tokio::task::spawn_blocking(move || {

@@ -44,7 +44,8 @@ impl Logouts {
     }
 
     fn extend(&self, ids: impl IntoIterator<Item = String>) {
-        let (mut all, now) = (self.lock(), Timestamp::now().as_second().to_string());
+        let mut all = self.lock();
+        let now = Timestamp::now().as_second().to_string();
         all.extend(ids);
         // Times of ten digits sort as text.
         while all.len() > LOGOUTS_MAX || all.first().is_some_and(|first| *first < now) {

@@ -378,10 +378,10 @@ mod tests {
             outcome: Outcome::Failed(failure),
             ..Receipt::default()
         };
-        let away = Failure::new("away");
-        measures.looked(&failed(away.clone()), Instant::now());
+        let outage = Failure::new("away");
+        measures.looked(&failed(outage.clone()), Instant::now());
         assert!(!counts(&measures).contains("git_fetch_total"));
-        measures.looked(&failed(away.with_cause(GitError::GitMissing)), Instant::now());
+        measures.looked(&failed(outage.with_cause(GitError::GitMissing)), Instant::now());
         assert!(counts(&measures).contains("git_fetch_total{outcome=\"failed\"} 1"));
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct Planner {
 /// The connection that is kept open between two plans.
 #[derive(Default)]
 struct IdleConnection {
-    link: Option<Connection>,
+    connection: Option<Connection>,
     /// The number of plans so far; if it has grown, the session is not idle.
     plans: u64,
 }
@@ -47,10 +47,10 @@ impl Planner {
         cancel: &CancellationToken,
     ) -> Result<Answer, Problem> {
         let mut kept = self.kept.lock().await;
-        let mut link = match kept.link.take().filter(Connection::is_usable) {
-            Some(link) => link,
+        let mut connection = match kept.connection.take().filter(Connection::is_usable) {
+            Some(connection) => connection,
             None => match Connection::open(service.connection_options()).await {
-                Ok(link) => link.with_shared_cache(self.cache.clone()),
+                Ok(connection) => connection.with_shared_cache(self.cache.clone()),
                 Err(error) => return service.unreachable(query, error.into()),
             },
         };
@@ -59,13 +59,13 @@ impl Planner {
         let answer = Box::pin(service.query(
             query,
             &mut Run {
-                link: &mut link,
+                connection: &mut connection,
                 updates: &updates,
                 cancel,
             },
         ))
         .await;
-        kept.link = Some(link);
+        kept.connection = Some(connection);
         kept.plans += 1;
         self.forget_after(kept.plans);
         answer
@@ -79,9 +79,9 @@ impl Planner {
             if let Some(kept) = kept.upgrade() {
                 let mut kept = kept.lock().await;
                 if kept.plans == plans
-                    && let Some(link) = kept.link.take()
+                    && let Some(connection) = kept.connection.take()
                 {
-                    link.close().await;
+                    connection.close().await;
                 }
             }
         });
@@ -89,8 +89,8 @@ impl Planner {
 
     /// Ends the session.
     pub(super) async fn close(&self) {
-        if let Some(link) = self.kept.lock().await.link.take() {
-            link.close().await;
+        if let Some(connection) = self.kept.lock().await.connection.take() {
+            connection.close().await;
         }
     }
 }

@@ -56,7 +56,7 @@ impl Process for ThisProcess {
         let is_other = summary(&self.published.borrow().report) != summary(&report);
         self.published.send_modify(|snapshot| {
             snapshot.report = report;
-            snapshot.away.clone_from(&known.away);
+            snapshot.outage.clone_from(&known.outage);
             if !snapshot.report.drift.is_found() {
                 snapshot.drifted = Arc::default();
             } else if let Some(drifted) = drifted {
@@ -119,8 +119,8 @@ impl Process for ThisProcess {
         }
     }
 
-    async fn lend(&self, link: &mut Connection, request: CacheRequest) {
-        link.lend(request).await;
+    async fn lend(&self, connection: &mut Connection, request: CacheRequest) {
+        connection.lend(request).await;
     }
 }
 

@@ -178,7 +178,8 @@ impl Sources {
             // Ask git before waiting for a turn, so that an unresponsive remote delays no other query.
             let (newest, warning) = self.ask_git(&mut query).await?;
             let _turn = if is_large { &self.trees } else { &self.reads }.acquire().await;
-            let (service, begun) = (self.service.clone().with_known_tip(newest), Instant::now());
+            let service = self.service.clone().with_known_tip(newest);
+            let begun = Instant::now();
             let answer = if query.runs_operations() {
                 self.planner.answer(&service, &query, &self.closed).await
             } else {
@@ -292,9 +293,12 @@ impl Sources {
         match &mut answer {
             Answer::Plan(plan, _) => warning.into_iter().for_each(|warning| plan.warn(warning)),
             Answer::Status(fresh) => {
-                let (published, status) = (&self.snapshot.borrow().report, &mut fresh.status);
-                (status.is_leader, status.leader) = (published.is_leader, published.leader.clone());
-                (status.busy, status.contested) = (published.busy.clone(), published.contested.clone());
+                let published = &self.snapshot.borrow().report;
+                let status = &mut fresh.status;
+                status.is_leader = published.is_leader;
+                status.leader = published.leader.clone();
+                status.busy = published.busy.clone();
+                status.contested = published.contested.clone();
                 status.problems.clone_from(&published.problems);
                 status.git_stale_since.clone_from(&published.git_stale_since);
                 fresh.is_published = true;

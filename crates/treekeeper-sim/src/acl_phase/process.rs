@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use memkeeper::database::{self, ConnectionId, Delete, ErrorCode, Response};
 use treekeeper_core::exchange::{
-    Acquire, Barrier, Exchange, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer, ReadCluster,
-    ReadLimits, ReadMethod, Step, TreeReader, ZkReply,
+    Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
+    ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,
 };
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{self, Rules};
@@ -215,12 +215,12 @@ impl<'a> Process<'a> {
         let mut heard = ZkReply::Nothing;
         loop {
             heard = match exchange.next(heard, Duration::ZERO) {
-                Step::End(end) => return end.ok(),
-                Step::Ask(ask, _) => {
+                ExchangeStep::End(end) => return end.ok(),
+                ExchangeStep::Ask(ask, _) => {
                     translate::heard(&ask, self.call(translate::request(&ask)), self.session)
                 }
-                Step::Observe(scope, _) => ZkReply::Tree(Box::new(self.observe(&scope)?)),
-                Step::Wait { .. } => return None,
+                ExchangeStep::Observe(scope, _) => ZkReply::Tree(Box::new(self.observe(&scope)?)),
+                ExchangeStep::Wait { .. } => return None,
             };
         }
     }

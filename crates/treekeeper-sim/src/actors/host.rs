@@ -239,7 +239,8 @@ impl Machine for Host<'_> {
     async fn prepare(
         &self,
         _: &Session,
-        (version, _): (&Value, DataVersion),
+        version: &Value,
+        _: DataVersion,
         _: Option<&Value>,
     ) -> Result<Option<Result<Value, Failed>>, SessionError> {
         Ok(Some(Ok(version.clone())))

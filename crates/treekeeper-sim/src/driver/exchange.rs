@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::Request;
-use treekeeper_core::exchange::{Delivery, Exchange, Need, Pipeline, Step, ZkReply, ZkRequest};
+use treekeeper_core::exchange::{Delivery, Exchange, ExchangeStep, Need, Pipeline, ZkReply, ZkRequest};
 use treekeeper_core::operation::{CommitAnswer, Commitment};
 
 use crate::process::{Answer, Session, SessionError};
@@ -34,20 +34,22 @@ impl Session {
         loop {
             let now = Duration::from_micros(self.clock());
             heard = match exchange.next(heard, now) {
-                Step::End(end) => return end.map_err(SessionError::from),
-                Step::Observe(scope, need) => match (self.observe(&scope).await, need) {
+                ExchangeStep::End(end) => return end.map_err(SessionError::from),
+                ExchangeStep::Observe(scope, need) => match (self.observe(&scope).await, need) {
                     (Ok(tree), _) => ZkReply::Tree(Box::new(tree)),
                     (Err(error), Need::May) => ZkReply::Lost(format!("{error:?}")),
                     (Err(error), Need::Must | Need::Permitted) => return Err(error),
                 },
-                Step::Wait { at_most, .. } => {
+                ExchangeStep::Wait { at_most, .. } => {
                     self.world().sleep(micros(at_most).min(WAIT_LOOK)).await;
                     ZkReply::Nothing
                 }
-                Step::Ask(ask, delivery) => match (self.deliver(&ask, delivery, &mut sent).await, delivery) {
-                    (Err(error), Delivery::Try) => ZkReply::Lost(format!("{error:?}")),
-                    (asked, _) => asked?,
-                },
+                ExchangeStep::Ask(ask, delivery) => {
+                    match (self.deliver(&ask, delivery, &mut sent).await, delivery) {
+                        (Err(error), Delivery::Try) => ZkReply::Lost(format!("{error:?}")),
+                        (asked, _) => asked?,
+                    }
+                }
             };
         }
     }

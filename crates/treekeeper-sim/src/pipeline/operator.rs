@@ -74,9 +74,9 @@ async fn act(fleet: &Rc<Fleet>) {
 
 /// Queues the restore of a cluster's newest backup.
 async fn restore(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
-    let link = Service::of_command(fleet, cluster).connect().await.ok()?;
-    let parts = backups::parts(link.session()).await;
-    link.close().await;
+    let connection = Service::of_command(fleet, cluster).connect().await.ok()?;
+    let parts = backups::parts(connection.session()).await;
+    connection.close().await;
 
     let body = RestoreBody {
         number: parts?.iter().map(|part| part.number).max()?,
@@ -130,7 +130,7 @@ async fn approve(fleet: &Rc<Fleet>) {
     let commit = newest
         .filter(|_| scene.setting.bug == Some(Bug::ApprovesNewest))
         .unwrap_or(reviewed);
-    let Ok(approval) = facts.approval(stage, (Grant::Approve, &commit), "operator", clock.time()) else {
+    let Ok(approval) = facts.approval(stage, Grant::Approve, &commit, "operator", clock.time()) else {
         return;
     };
     scene.world.count("promotion: approved");
@@ -147,14 +147,14 @@ async fn approve(fleet: &Rc<Fleet>) {
 /// Runs `sync` with a configuration that knows nothing of stages.
 async fn plain_sync(fleet: &Rc<Fleet>, cluster: usize) -> Option<()> {
     let service = Service::of_command(fleet, cluster);
-    let mut link = service.connect().await.ok()?;
+    let mut connection = service.connect().await.ok()?;
     let mut run = Run {
-        link: &mut link,
+        connection: &mut connection,
         updates: &(),
         cancel: &Token::default(),
     };
     let synced = deploy::sync(&service, &SyncRequest::default(), &Trigger::Command, &mut run).await;
-    link.close().await;
+    connection.close().await;
     synced.ok().map(|_| {
         fleet.clusters[cluster]
             .scene
@@ -179,14 +179,14 @@ fn sync(fleet: &Fleet, force: bool) -> Action {
 /// Queues an action for the cluster's leader.
 async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) -> Option<()> {
     let service = Service::of_command(fleet, cluster);
-    let link = service.connect().await.ok()?;
+    let connection = service.connect().await.ok()?;
     let request = ActionRequest {
         action,
         by: "operator".to_owned(),
         reason: None,
     };
-    let queued = queue(link.session(), &request, &service.runtime().new_id()).await;
-    link.close().await;
+    let queued = queue(connection.session(), &request, &service.runtime().new_id()).await;
+    connection.close().await;
     queued.ok().map(drop)
 }
 

@@ -50,7 +50,8 @@ impl Splice {
             (end, new_end) = ends(start);
             if end != line_start(old, end) || new_end != line_start(new, new_end) {
                 let rest = next_line(old, end) - end;
-                (end, new_end) = (end + rest, new_end + rest);
+                end += rest;
+                new_end += rest;
             }
         }
         Splice {
@@ -108,7 +109,8 @@ impl Batch {
             let splices = self.accepted.range((name.clone(), 0, 0, 0)..);
             let mut splices = splices.take_while(|(key, _)| key.0 == *name).peekable();
             splices.peek()?;
-            let (mut text, mut copied) = (String::new(), 0);
+            let mut text = String::new();
+            let mut copied = 0;
             for ((_, start, end, _), with) in splices {
                 text.extend([&file.text[copied..*start], with]);
                 copied = *end;

@@ -139,7 +139,9 @@ impl<'a> Editor<'a> {
         read_deployed: &mut ReadDeployed<'_>,
     ) -> Vec<&'d DriftedZnode> {
         self.batch = Some(self.propose_leaves(drift));
-        let (mut created, mut emptied, mut rest) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let mut created = BTreeSet::new();
+        let mut emptied = BTreeSet::new();
+        let mut rest = Vec::new();
         for one in drift {
             let parent = one.path.parent();
             let must_wait = match one.live {
@@ -169,7 +171,8 @@ impl<'a> Editor<'a> {
         read_deployed: &mut ReadDeployed<'_>,
     ) -> Result<Option<SharedBytes>, Reason> {
         let DriftedZnode { path, deployed, live } = drifted;
-        let (ours, layers) = (self.znodes.get(path).cloned(), self.layers_at(path));
+        let ours = self.znodes.get(path).cloned();
+        let layers = self.layers_at(path);
         let is_mounted = !layers.is_empty();
         if is_same(ours.as_ref(), live.as_ref(), is_mounted) {
             return Ok(ours);

@@ -30,7 +30,8 @@ impl Editor<'_> {
         let Some(declared) = layer.or(layers.last()) else {
             unreachable!("a mount has a layer")
         };
-        let (mount, mut name) = (&declared.mount, place(&declared.mount, path));
+        let mount = &declared.mount;
+        let mut name = place(&declared.mount, path);
         let is_directory = |name: &str| {
             let mut inside = below(&self.files, name)
                 .map(|it| it.0)

@@ -174,7 +174,9 @@ impl Search<'_, '_> {
                 self.take_in_batches(drift);
                 return self.take_in_batches(second);
             };
-            (self.editor, self.desired, drift) = (editor, desired, rest);
+            self.editor = editor;
+            self.desired = desired;
+            drift = rest;
         }
         self.take(&drift);
     }
@@ -194,7 +196,8 @@ impl Search<'_, '_> {
         self.evaluations += 1;
         match editor.proved() {
             Ok(desired) => {
-                (self.editor, self.desired) = (editor, desired);
+                self.editor = editor;
+                self.desired = desired;
                 self.skipped.extend(failed);
             }
             Err(reason) if drift.len() == 1 || self.evaluations > EVALUATIONS_MAX => {

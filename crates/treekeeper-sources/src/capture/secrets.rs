@@ -79,7 +79,8 @@ pub(super) fn of_edited(
     editor: &Editor<'_>,
     edited: &BTreeMap<String, Option<SharedBytes>>,
 ) -> BTreeSet<String> {
-    let (copy, names) = (editor.copy, &editor.copy.rules.secret_names);
+    let copy = editor.copy;
+    let names = &editor.copy.rules.secret_names;
     let mut found = BTreeSet::new();
     for name in &copy.tree_files {
         let file = source(&editor.files, name);

@@ -62,7 +62,8 @@ impl TextFile {
 
     /// Returns the file's bytes for `edited`, which is the file's text with one part changed.
     pub fn with(&self, edited: &str) -> Vec<u8> {
-        let (old, new): (Vec<&str>, Vec<&str>) = (self.text.lines().collect(), edited.lines().collect());
+        let old: Vec<&str> = self.text.lines().collect();
+        let new: Vec<&str> = edited.lines().collect();
         let before = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
         let after = old[before..].iter().rev().zip(new[before..].iter().rev());
         let after = after.take_while(|(old, new)| old == new).count();

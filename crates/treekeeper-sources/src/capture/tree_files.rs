@@ -151,7 +151,8 @@ impl Editor<'_> {
         let Some(batch) = &mut self.batch else {
             return self.edit_at(origin, edit);
         };
-        let (name, at) = (&origin.source.name, origin.span().start);
+        let name = &origin.source.name;
+        let at = origin.span().start;
         let file = batch.text(&self.files, name);
         let part = edit::lines_at(&file.text, at);
         let with = edit(&file.text[part.clone()], at - part.start);
@@ -191,7 +192,8 @@ impl Editor<'_> {
     }
 
     fn parsed(&self, name: &str, text: String) -> treefile::FileTree {
-        let (name, bytes) = (name.to_owned(), text.into_bytes());
+        let name = name.to_owned();
+        let bytes = text.into_bytes();
         treefile::parse_with(
             Arc::new(SourceFile { name, bytes }),
             &self.copy.rules.parse_limits,
@@ -236,7 +238,9 @@ fn merged([ours, deployed, live]: [Properties; 3]) -> Result<(BTreeSet<Text>, Sh
     let map = |properties: Properties| -> std::collections::BTreeMap<Text, Value> {
         properties.into_entries().into_iter().collect()
     };
-    let (mut ours, deployed, live) = (map(ours), map(deployed), map(live));
+    let mut ours = map(ours);
+    let deployed = map(deployed);
+    let live = map(live);
     let mut keys = BTreeSet::new();
     for key in deployed.keys().chain(live.keys()) {
         if live.get(key) == deployed.get(key) || live.get(key) == ours.get(key) {

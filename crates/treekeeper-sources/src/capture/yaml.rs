@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::text::{line_start, next_line, spliced};
-use crate::document::outline::{self, Collection, Entry, Kind, Node, ScalarStyle};
+use crate::document::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};
 use crate::layer::{LayerLimits, leaves};
 use crate::model::{Mount, unprintable};
 use crate::treefile::SourceFile;
@@ -18,33 +18,34 @@ const INDENT: usize = 2;
 /// A YAML or JSON file with its outline.
 pub(super) struct Keys<'a> {
     text: &'a str,
-    documents: Vec<Node>,
+    documents: Vec<OutlineNode>,
     is_json: bool,
     separator: char,
     mount: &'a Mount,
 }
 
 /// One level of a key's path; `None` is an item of a list.
-type Step<'a> = Option<&'a str>;
+type PathSegment<'a> = Option<&'a str>;
 
 /// A node on the way to a key.
 struct Place<'a, 'k> {
     /// The collections that lead to the node, each with the index of the entry.
-    chain: Vec<(&'a Node, usize)>,
-    node: &'a Node,
+    chain: Vec<(&'a OutlineNode, usize)>,
+    node: &'a OutlineNode,
     /// The remainder of the key's path.
     rest: &'k str,
 }
 
 /// Splits a path into keys and items of lists.
-pub(super) fn steps(path: &str, separator: char) -> Vec<Step<'_>> {
+pub(super) fn steps(path: &str, separator: char) -> Vec<PathSegment<'_>> {
     let of_name = |mut name| {
         let mut items = 0;
         while let Some((list, _)) = str::strip_suffix(name, ']')
             .and_then(|it| it.rsplit_once('['))
             .filter(|(_, it)| it.parse::<usize>().is_ok())
         {
-            (name, items) = (list, items + 1);
+            name = list;
+            items += 1;
         }
         let key = (!name.is_empty()).then_some(Some(name));
         key.into_iter().chain(std::iter::repeat_n(None, items))
@@ -53,7 +54,7 @@ pub(super) fn steps(path: &str, separator: char) -> Vec<Step<'_>> {
 }
 
 /// Splits a path into keys only.
-pub(super) fn literal_steps(path: &str, separator: char) -> Vec<Step<'_>> {
+pub(super) fn literal_steps(path: &str, separator: char) -> Vec<PathSegment<'_>> {
     path.split(separator).map(Some).collect()
 }
 
@@ -98,7 +99,12 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns the candidate texts that add a key at the end of the nearest map or list.
-    pub fn insert(&self, key: &str, value: &str, steps: fn(&str, char) -> Vec<Step<'_>>) -> Vec<String> {
+    pub fn insert(
+        &self,
+        key: &str,
+        value: &str,
+        steps: fn(&str, char) -> Vec<PathSegment<'_>>,
+    ) -> Vec<String> {
         let mut places = self.places(key);
         places.sort_by_key(|place| place.rest.len());
         let scalars = self.scalars(value, None);
@@ -125,7 +131,8 @@ impl<'a> Keys<'a> {
             for (node, index) in place.chain.iter().rev() {
                 let entries = entries(node);
                 // The next key moves up to the dash before the removed key.
-                let (entry, next) = (&entries[*index], entries.get(index + 1));
+                let entry = &entries[*index];
+                let next = entries.get(index + 1);
                 let is_after_dash = self.text[..entry.start].ends_with("- ");
                 let span = next.map(|next| entry.start..next.start);
                 let span = span.filter(|it| is_after_dash && !self.text[it.clone()].contains('#'));
@@ -150,8 +157,8 @@ impl<'a> Keys<'a> {
             node,
             rest: key,
         };
-        let (mut waiting, mut found): (Vec<_>, Vec<_>) =
-            (self.documents.iter().map(top).collect(), Vec::new());
+        let mut waiting: Vec<_> = self.documents.iter().map(top).collect();
+        let mut found: Vec<_> = Vec::new();
         while let Some(place) = waiting.pop() {
             for (index, entry) in entries(place.node).iter().enumerate() {
                 let is_other = |name: &str| {
@@ -188,7 +195,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns the ways to write a value in one line, the most fitting first; not all of them parse back to the value.
-    fn scalars(&self, value: &str, old: Option<&Node>) -> Vec<String> {
+    fn scalars(&self, value: &str, old: Option<&OutlineNode>) -> Vec<String> {
         let is_printable = !value.chars().any(|it| it.is_control() || unprintable(it));
         let is_plain = if self.is_json {
             matches!(serde_json::from_str(value), Ok(Value::Number(_) | Value::Bool(_)))
@@ -208,7 +215,8 @@ impl<'a> Keys<'a> {
     /// Returns whether a value parses back without quotes in a minimal file, which is far cheaper than trying the real
     /// file.
     fn needs_no_quotes(&self, value: &str) -> bool {
-        let (name, bytes) = (self.mount.from.clone(), format!("k: {value}\n").into_bytes());
+        let name = self.mount.from.clone();
+        let bytes = format!("k: {value}\n").into_bytes();
         let read = leaves(
             &Arc::new(SourceFile { name, bytes }),
             self.mount,
@@ -247,7 +255,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns the comment after the `|` or `>` of a block scalar, with the blanks before it.
-    fn header_comment(&self, node: &Node) -> &str {
+    fn header_comment(&self, node: &OutlineNode) -> &str {
         let header = self.text[node.span.clone()]
             .lines()
             .next()
@@ -260,9 +268,9 @@ impl<'a> Keys<'a> {
     /// Adds an entry after the last entry of a collection, with the same layout.
     fn append(
         &self,
-        node: &Node,
+        node: &OutlineNode,
         collection: &Collection,
-        steps: &[Step<'_>],
+        steps: &[PathSegment<'_>],
         scalar: &str,
     ) -> Option<String> {
         let (last, end) = collection.entries.last().map(|it| (it, it.value.span.end))?;
@@ -294,8 +302,9 @@ impl<'a> Keys<'a> {
     }
 
     /// Turns a scalar or an empty collection into a collection with an entry; a value stays, under the empty key.
-    fn nest(&self, place: &Place<'_, '_>, steps: &[Step<'_>], scalar: &str) -> Option<String> {
-        let (entry, span) = (place.entry()?, place.node.span.clone());
+    fn nest(&self, place: &Place<'_, '_>, steps: &[PathSegment<'_>], scalar: &str) -> Option<String> {
+        let entry = place.entry()?;
+        let span = place.node.span.clone();
         let own = match &place.node.kind {
             Kind::Scalar(text, _)
                 if !matches!(&self.text[span.clone()], "~" | "null") && !text.is_empty() =>
@@ -331,7 +340,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns an entry in block style that begins at this column.
-    fn block(&self, steps: &[Step<'_>], scalar: &str, column: usize) -> String {
+    fn block(&self, steps: &[PathSegment<'_>], scalar: &str, column: usize) -> String {
         let Some((step, rest)) = steps.split_first() else {
             return scalar.to_owned();
         };
@@ -350,7 +359,7 @@ impl<'a> Keys<'a> {
     }
 
     /// Returns an entry in flow style.
-    fn flow(&self, steps: &[Step<'_>], scalar: &str) -> String {
+    fn flow(&self, steps: &[PathSegment<'_>], scalar: &str) -> String {
         let value = match &steps[1..] {
             [] if scalar.is_empty() => quoted(scalar),
             [] => scalar.to_owned(),
@@ -370,11 +379,9 @@ impl<'a> Keys<'a> {
     }
 
     /// Removes an entry in block style that leads to `leaf` alone; its comments stay.
-    fn without_lines(&self, entry: &Entry, leaf: &Node) -> String {
-        let (first, end) = (
-            line_start(self.text, entry.start),
-            next_line(self.text, leaf.span.end),
-        );
+    fn without_lines(&self, entry: &Entry, leaf: &OutlineNode) -> String {
+        let first = line_start(self.text, entry.start);
+        let end = next_line(self.text, leaf.span.end);
         let around = [
             &self.text[entry.start..leaf.span.start],
             self.header_comment(leaf),
@@ -397,9 +404,10 @@ impl<'a> Keys<'a> {
     }
 
     /// Removes an entry in flow style with one comma; comments around it stay.
-    fn without_flow_entry(&self, node: &Node, index: usize) -> String {
+    fn without_flow_entry(&self, node: &OutlineNode, index: usize) -> String {
         let entries = entries(node);
-        let (start, end) = (entries[index].start, entries[index].value.span.end);
+        let start = entries[index].start;
+        let end = entries[index].value.span.end;
         if let Some(rest) = self.text[end..].trim_start().strip_prefix(',') {
             // A comment needs the blank before it.
             let rest = Some(rest.trim_start())
@@ -448,15 +456,15 @@ impl<'a> Place<'a, '_> {
     }
 }
 
-fn entries(node: &Node) -> &[Entry] {
+fn entries(node: &OutlineNode) -> &[Entry] {
     node.collection().map_or(&[], |it| &it.entries)
 }
 
-fn has_entries(node: &Node) -> bool {
+fn has_entries(node: &OutlineNode) -> bool {
     !entries(node).is_empty()
 }
 
-fn is_block_scalar(node: &Node) -> bool {
+fn is_block_scalar(node: &OutlineNode) -> bool {
     matches!(
         node.kind,
         Kind::Scalar(_, ScalarStyle::Literal | ScalarStyle::Folded)
@@ -471,7 +479,7 @@ fn comment(line: &str) -> Option<&str> {
         .map(|at| &line[at..])
 }
 
-fn bracketed(steps: &[Step<'_>], entries: &str) -> String {
+fn bracketed(steps: &[PathSegment<'_>], entries: &str) -> String {
     match steps[0] {
         Some(_) => format!("{{{entries}}}"),
         None => format!("[{entries}]"),

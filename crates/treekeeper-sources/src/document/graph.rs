@@ -14,7 +14,7 @@ const ALIASED_BYTES_MAX: usize = 16 << 20;
 /// The documents of a file. Nodes refer to each other by index.
 #[derive(Default)]
 pub struct Graph {
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<GraphNode>,
     /// The top node of each document.
     pub documents: Vec<usize>,
     /// Keys that are spelled like an earlier key of their map.
@@ -22,7 +22,7 @@ pub struct Graph {
 }
 
 /// A key, a value, a map or a list.
-pub struct Node {
+pub struct GraphNode {
     pub value: Value,
     /// The node's byte range in the file; for a map or a list, only its start.
     pub at: Range<usize>,
@@ -115,7 +115,7 @@ impl Size {
     }
 }
 
-impl Node {
+impl GraphNode {
     /// Returns the text of a scalar as it is written.
     pub fn spelling(&self) -> Option<&str> {
         match &self.value {
@@ -142,7 +142,7 @@ impl Builder {
 
     /// Adds a key or a value.
     pub fn scalar(&mut self, value: Value, anchor: usize, at: Range<usize>) {
-        let mut node = Node {
+        let mut node = GraphNode {
             value,
             at,
             size: Size::default(),
@@ -211,11 +211,11 @@ impl Builder {
             Value::List(open.children)
         };
         let at = open.at;
-        self.add(Node { value, at, size }, open.anchor);
+        self.add(GraphNode { value, at, size }, open.anchor);
         Ok(())
     }
 
-    fn add(&mut self, node: Node, anchor: usize) {
+    fn add(&mut self, node: GraphNode, anchor: usize) {
         let index = self.graph.nodes.len();
         if anchor > 0 {
             self.anchors.insert(anchor, index);
@@ -238,7 +238,9 @@ impl Builder {
     /// Returns a map's own entries, then those of the maps under its merge keys; the first entry with a key wins.
     fn entries(&mut self, children: &[usize]) -> Result<Vec<(usize, usize)>, GraphError> {
         let nodes = &self.graph.nodes;
-        let (mut entries, mut merges, mut known) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut entries = Vec::new();
+        let mut merges = Vec::new();
+        let mut known = HashSet::new();
         let mut is_new = |key: usize| nodes[key].spelling().is_none_or(|text| known.insert(text));
         for &[key, value] in children.as_chunks::<2>().0 {
             if nodes[key].is_plain(&["<<"]) {

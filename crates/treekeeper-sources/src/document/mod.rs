@@ -195,7 +195,8 @@ pub fn json_error(text: &str, error: &serde_json::Error) -> SyntaxError {
     } else {
         text.floor_char_boundary((lines.map(str::len).sum::<usize>() + error.column()).saturating_sub(1))
     };
-    let (message, rest) = (error.to_string(), &text[at..]);
+    let message = error.to_string();
+    let rest = &text[at..];
     let cause = match rest.chars().next() {
         _ if ["//", "/*", "#"].iter().any(|it| rest.starts_with(it)) => "it has a comment",
         Some('}' | ']') if text[..at].trim_end().ends_with(',') => "it has a trailing comma",

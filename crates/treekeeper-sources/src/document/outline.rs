@@ -14,7 +14,7 @@ const DEPTH_MAX: usize = 128;
 
 /// A scalar, an alias, a map or a list.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub struct OutlineNode {
     /// Without anchor and tag; empty for a value that is left out.
     pub span: Range<usize>,
     pub kind: Kind,
@@ -42,15 +42,15 @@ pub struct Collection {
 pub struct Entry {
     /// Where the key or the dash is.
     pub start: usize,
-    pub key: Option<Node>,
-    pub value: Node,
+    pub key: Option<OutlineNode>,
+    pub value: OutlineNode,
 }
 
 /// Returns the documents of a text.
 ///
 /// # Errors
 /// The first syntax error.
-pub fn of_yaml(text: &str) -> Result<Vec<Node>, SyntaxError> {
+pub fn of_yaml(text: &str) -> Result<Vec<OutlineNode>, SyntaxError> {
     let mut reader = Reader::new(text);
     let mut documents = Vec::new();
     loop {
@@ -67,7 +67,7 @@ pub fn of_yaml(text: &str) -> Result<Vec<Node>, SyntaxError> {
 }
 
 /// Returns the outline of valid JSON.
-pub fn of_json(text: &str) -> Option<Node> {
+pub fn of_json(text: &str) -> Option<OutlineNode> {
     // YAML has neither tabs as indentation nor surrogate escapes; the replacements keep every offset.
     let text = text
         .replace('\t', " ")
@@ -76,7 +76,7 @@ pub fn of_json(text: &str) -> Option<Node> {
     of_yaml(&text).ok()?.pop()
 }
 
-impl Node {
+impl OutlineNode {
     /// Returns the node's content if it is a map or a list.
     pub fn collection(&self) -> Option<&Collection> {
         match &self.kind {
@@ -95,7 +95,8 @@ impl Node {
 
     /// Returns the span of a descendant, or else of its nearest ancestor; the span is that of the key if there is one.
     pub(super) fn span_of(&self, pointer: &[String]) -> Range<usize> {
-        let (mut node, mut span) = (self, self.span.start..self.span.start);
+        let mut node = self;
+        let mut span = self.span.start..self.span.start;
         for name in pointer {
             let Some((_, entry)) = node.named_entries().rfind(|(known, _)| known == name) else {
                 break;
@@ -168,8 +169,8 @@ impl<'a> Reader<'a> {
         (event, span): SpannedEvent<'a>,
         after: usize,
         depth: usize,
-    ) -> Result<Node, SyntaxError> {
-        let node = |span, kind| Node { span, kind };
+    ) -> Result<OutlineNode, SyntaxError> {
+        let node = |span, kind| OutlineNode { span, kind };
         Ok(match event {
             _ if depth > DEPTH_MAX => {
                 let message = format!("it is nested more than {DEPTH_MAX} levels deep");
@@ -197,7 +198,8 @@ impl<'a> Reader<'a> {
     fn scalar_span(&self, value: &str, style: ScalarStyle, span: Range<usize>, after: usize) -> Range<usize> {
         let rest = &self.text[span.start..];
         let quoted = |quote: u8, escape: u8| {
-            let (bytes, mut at) = (rest.as_bytes(), 1);
+            let bytes = rest.as_bytes();
+            let mut at = 1;
             while at < bytes.len() {
                 match bytes[at] {
                     byte if byte == escape && (quote != escape || bytes.get(at + 1) == Some(&quote)) => {

@@ -22,7 +22,8 @@ pub struct Entry {
 impl Entry {
     /// Returns the value as a list whose items are separated by commas that no backslash escapes.
     pub fn items(&self, text: &str) -> Vec<String> {
-        let (mut rest, mut items) = (&text[self.value_start..self.end], Vec::new());
+        let mut rest = &text[self.value_start..self.end];
+        let mut items = Vec::new();
         loop {
             rest = skip_blanks(rest);
             items.push(String::from_utf16_lossy(
@@ -112,7 +113,8 @@ fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<Vec<u16>, &'a 
     };
     let mut units: Vec<u16> = Vec::new();
     while let Some(character) = next(rest).filter(|it| !is_line_end(*it) && !ends(*it)) {
-        let (escape, mut after) = (*rest, rest.chars());
+        let escape = *rest;
+        let mut after = rest.chars();
         after.next();
         let escaped = (character == '\\').then(|| after.next());
         *rest = after.as_str();
@@ -123,7 +125,8 @@ fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<Vec<u16>, &'a 
                 let mut unit = 0;
                 for _ in 0..4 {
                     let digit = next(rest).and_then(|it| it.to_digit(16)).ok_or(escape)?;
-                    (unit, *rest) = (unit * 16 + digit as u16, &rest[1..]);
+                    unit = unit * 16 + digit as u16;
+                    *rest = &rest[1..];
                 }
                 units.push(unit);
                 continue;

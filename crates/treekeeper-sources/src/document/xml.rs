@@ -232,7 +232,8 @@ mod tests {
     #[test]
     fn entities_may_expand_only_to_the_limit() {
         let document = |uses: usize| {
-            let (value, uses) = ("x".repeat(50_000), "&outer;".repeat(uses));
+            let value = "x".repeat(50_000);
+            let uses = "&outer;".repeat(uses);
             format!("<!DOCTYPE a [<!ENTITY outer '&e;&e;'><!ENTITY e \"{value}\">]><a b='&e;'>{uses}</a>")
         };
         assert_eq!(check(&document(40)), Ok(()));

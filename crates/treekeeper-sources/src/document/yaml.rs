@@ -27,7 +27,8 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
     }
     let mut places = OffsetMap::new(text);
     let mut parser = Parser::new_from_str(&text[places.lines[0]..]);
-    let (mut builder, mut first_tagged) = (Builder::default(), None);
+    let mut builder = Builder::default();
+    let mut first_tagged = None;
     while let Some(event) = parser.next_event() {
         let (event, span) = event.map_err(|error| {
             let at = places.offset(error.marker());
@@ -162,7 +163,8 @@ impl OffsetMap<'_> {
     }
 
     fn offset(&mut self, marker: &Marker) -> usize {
-        let (line, column) = (marker.line().saturating_sub(1), marker.col());
+        let line = marker.line().saturating_sub(1);
+        let column = marker.col();
         let (start, skipped) = match self.last {
             // A file may be one long line, so counting resumes at the last position.
             (last, before, byte) if last == line && before <= column => (byte, before),

@@ -203,10 +203,8 @@ fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> EvalResult<PyValue>
         if base.is_zero() {
             return Err(arithmetic("0 cannot be raised to a negative power"));
         }
-        let (base, exponent) = (
-            float(&Number::Long(base.clone()))?,
-            float(&Number::Long(exponent.clone()))?,
-        );
+        let base = float(&Number::Long(base.clone()))?;
+        let exponent = float(&Number::Long(exponent.clone()))?;
         return float_power(base, exponent);
     }
     let is_small = base.bits() <= 1;

@@ -92,7 +92,8 @@ fn equal_dicts(left: &[(PyValue, PyValue)], right: &[(PyValue, PyValue)]) -> boo
             .filter_map(|(key, value)| Some((hash_key(key).ok()?, value.clone())))
             .collect()
     };
-    let (left, right) = (hashed(left), hashed(right));
+    let left = hashed(left);
+    let right = hashed(right);
     left.len() == right.len()
         && left
             .iter()
@@ -127,7 +128,8 @@ pub fn order(left: &PyValue, right: &PyValue) -> EvalResult<Option<Ordering>> {
             Ok(Some(left.len().cmp(&right.len())))
         }
         _ => {
-            let (left, right) = (left.type_name(), right.type_name());
+            let left = left.type_name();
+            let right = right.type_name();
             Err(type_error(format!("{left} and {right} cannot be ordered"))
                 .with_help("compare values of the same type"))
         }

@@ -9,7 +9,7 @@ use super::arithmetic;
 use super::compare::{contains, equal, hash_key, order};
 use super::error::{EvalResult, ExpressionError, limit};
 use super::limits::{ELEMENTS_MAX, STEPS_MAX};
-use super::parser::{Expr, Node};
+use super::parser::{Expr, SyntaxNode};
 use super::sequence;
 use super::value::PyValue;
 
@@ -33,8 +33,8 @@ impl Evaluator {
     ///
     /// # Errors
     /// Refused constructs that are reached, wrong types, arithmetic, limits.
-    pub fn evaluate(&mut self, node: Node) -> EvalResult<PyValue> {
-        let Node { expr, span } = node;
+    pub fn evaluate(&mut self, node: SyntaxNode) -> EvalResult<PyValue> {
+        let SyntaxNode { expr, span } = node;
         let is_written_out = matches!(
             expr,
             Expr::Value(_) | Expr::Tuple(_) | Expr::List(_) | Expr::Dict(_)
@@ -68,7 +68,7 @@ impl Evaluator {
     }
 
     /// Evaluates without charging for the result: for operands that the result contains anyway.
-    fn part(&mut self, node: Node) -> EvalResult<PyValue> {
+    fn part(&mut self, node: SyntaxNode) -> EvalResult<PyValue> {
         match node.expr {
             Expr::Value(value) => {
                 self.count(1).map_err(|error| error.at(node.span))?;
@@ -117,11 +117,11 @@ impl Evaluator {
         }
     }
 
-    fn items(&mut self, items: Vec<Node>) -> EvalResult<Vec<PyValue>> {
+    fn items(&mut self, items: Vec<SyntaxNode>) -> EvalResult<Vec<PyValue>> {
         items.into_iter().map(|item| self.part(item)).collect()
     }
 
-    fn dict(&mut self, entries: Vec<(Node, Node)>) -> EvalResult<PyValue> {
+    fn dict(&mut self, entries: Vec<(SyntaxNode, SyntaxNode)>) -> EvalResult<PyValue> {
         let mut places: HashMap<Vec<u8>, usize> = HashMap::with_capacity(entries.len());
         let mut found: Vec<(PyValue, PyValue)> = Vec::with_capacity(entries.len());
         for (key_node, value_node) in entries {
@@ -141,7 +141,7 @@ impl Evaluator {
         Ok(PyValue::Dict(found))
     }
 
-    fn chain(&mut self, first: Node, rest: Vec<(&'static str, Node)>) -> EvalResult<PyValue> {
+    fn chain(&mut self, first: SyntaxNode, rest: Vec<(&'static str, SyntaxNode)>) -> EvalResult<PyValue> {
         let start = first.span.start;
         let mut left = self.part(first)?;
         for (operator, node) in rest {
@@ -155,7 +155,7 @@ impl Evaluator {
         Ok(left)
     }
 
-    fn compare(&mut self, first: Node, rest: Vec<(&'static str, Node)>) -> EvalResult<PyValue> {
+    fn compare(&mut self, first: SyntaxNode, rest: Vec<(&'static str, SyntaxNode)>) -> EvalResult<PyValue> {
         let mut left = self.part(first)?;
         for (operator, node) in rest {
             let right = self.part(node)?;
@@ -170,7 +170,7 @@ impl Evaluator {
         Ok(PyValue::Bool(true))
     }
 
-    fn logic(&mut self, is_and: bool, operands: Vec<Node>) -> EvalResult<PyValue> {
+    fn logic(&mut self, is_and: bool, operands: Vec<SyntaxNode>) -> EvalResult<PyValue> {
         let mut value = PyValue::None;
         for operand in operands {
             value = self.part(operand)?;

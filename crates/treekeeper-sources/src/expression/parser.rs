@@ -15,7 +15,7 @@ mod atoms;
 
 /// A node and its span.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub struct SyntaxNode {
     pub expr: Expr,
     /// Byte range in the expression.
     pub span: Range<usize>,
@@ -29,25 +29,25 @@ pub enum Expr {
     /// A construct that fails when it is evaluated.
     Refused(Box<ExpressionError>),
     /// `(a, b)`.
-    Tuple(Vec<Node>),
+    Tuple(Vec<SyntaxNode>),
     /// `[a, b]`.
-    List(Vec<Node>),
+    List(Vec<SyntaxNode>),
     /// `{a: b}`.
-    Dict(Vec<(Node, Node)>),
+    Dict(Vec<(SyntaxNode, SyntaxNode)>),
     /// `-a`, `+a`, `~a`, `not a`.
-    Unary(&'static str, Box<Node>),
+    Unary(&'static str, Box<SyntaxNode>),
     /// `a + b - c` and the like, left to right; flat, so that a long line is not a deep tree.
-    Chain(Box<Node>, Vec<(&'static str, Node)>),
+    Chain(Box<SyntaxNode>, Vec<(&'static str, SyntaxNode)>),
     /// `a < b < c`.
-    Compare(Box<Node>, Vec<(&'static str, Node)>),
+    Compare(Box<SyntaxNode>, Vec<(&'static str, SyntaxNode)>),
     /// `a and b and c` (true) or `a or b or c` (false).
-    Logic(bool, Vec<Node>),
+    Logic(bool, Vec<SyntaxNode>),
     /// `then if condition else other`.
-    Choice(Box<[Node; 3]>),
+    Choice(Box<[SyntaxNode; 3]>),
     /// `a[b]`.
-    Index(Box<Node>, Box<Node>),
+    Index(Box<SyntaxNode>, Box<SyntaxNode>),
     /// `a[b:c:d]`.
-    Slice(Box<Node>, Box<[Option<Node>; 3]>),
+    Slice(Box<SyntaxNode>, Box<[Option<SyntaxNode>; 3]>),
 }
 
 /// Binary operators by precedence, loosest first; comparisons, `not`, `and` and `or` are looser than all.
@@ -71,7 +71,7 @@ const KEYWORDS: [&str; 31] = [
 ///
 /// # Errors
 /// Syntax errors, refused constructs, nesting over the limit.
-pub fn parse(text: &str, tokens: Vec<Token>) -> EvalResult<Node> {
+pub fn parse(text: &str, tokens: Vec<Token>) -> EvalResult<SyntaxNode> {
     let mut parser = Parser {
         text,
         tokens,
@@ -211,7 +211,7 @@ impl Parser<'_> {
     }
 
     /// `a` or `a, b` or `a,`.
-    fn expression_list(&mut self) -> EvalResult<Node> {
+    fn expression_list(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let first = self.choice()?;
         if !self.is_operator(",") {
@@ -224,18 +224,18 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Tuple(items)))
     }
 
-    fn node(&self, start: usize, expr: Expr) -> Node {
+    fn node(&self, start: usize, expr: Expr) -> SyntaxNode {
         let end = self
             .at
             .checked_sub(1)
             .map_or(start, |before| self.tokens[before].span.end);
-        Node {
+        SyntaxNode {
             expr,
             span: start..end.max(start),
         }
     }
 
-    fn choice(&mut self) -> EvalResult<Node> {
+    fn choice(&mut self) -> EvalResult<SyntaxNode> {
         if self.is_word("lambda") {
             return Err(unsupported("lambda is", self.span()));
         }
@@ -256,7 +256,7 @@ impl Parser<'_> {
         Ok(node)
     }
 
-    fn logic_or(&mut self) -> EvalResult<Node> {
+    fn logic_or(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let first = self.logic_and()?;
         if !self.is_word("or") {
@@ -269,7 +269,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Logic(false, operands)))
     }
 
-    fn logic_and(&mut self) -> EvalResult<Node> {
+    fn logic_and(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let first = self.negation()?;
         if !self.is_word("and") {
@@ -282,7 +282,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Logic(true, operands)))
     }
 
-    fn negation(&mut self) -> EvalResult<Node> {
+    fn negation(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         if !self.take_word("not") {
             return self.comparison();
@@ -293,7 +293,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Unary("not", Box::new(operand))))
     }
 
-    fn comparison(&mut self) -> EvalResult<Node> {
+    fn comparison(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let first = self.binary(0)?;
         let mut rest = Vec::new();
@@ -330,7 +330,7 @@ impl Parser<'_> {
     }
 
     /// Reads operators that bind at least as tightly as `level`, the tightest first.
-    fn binary(&mut self, level: usize) -> EvalResult<Node> {
+    fn binary(&mut self, level: usize) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let mut node = self.sign()?;
         for (level, operators) in LEVELS.iter().enumerate().skip(level).rev() {
@@ -346,7 +346,7 @@ impl Parser<'_> {
         Ok(node)
     }
 
-    fn sign(&mut self) -> EvalResult<Node> {
+    fn sign(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let Some(operator) = self.one_of(&["-", "+", "~"]) else {
             return self.power();
@@ -366,7 +366,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Unary(operator, Box::new(operand))))
     }
 
-    fn power(&mut self) -> EvalResult<Node> {
+    fn power(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let base = self.trailers()?;
         if !self.take_operator("**") {

@@ -337,7 +337,8 @@ mod tests {
         for expression in plain {
             let evaluated = evaluate(expression).unwrap().to_value().unwrap();
             let read = read(expression).expect(expression);
-            let (mut json, mut expected) = (Vec::new(), Vec::new());
+            let mut json = Vec::new();
+            let mut expected = Vec::new();
             read.write_json(&mut json);
             write_json(&evaluated, &mut expected);
             assert_eq!(json, expected, "{expression}");

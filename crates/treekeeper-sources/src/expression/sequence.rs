@@ -60,7 +60,8 @@ pub fn concatenate(left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
                 PyValue::Text(text) => Ok(text.clone()),
                 _ => unreachable!("both are strings"),
             };
-            let (left, right) = (text(left)?, text(right)?);
+            let left = text(left)?;
+            let right = text(right)?;
             fits(left.as_bytes().len() + right.as_bytes().len())?;
             Ok(PyValue::Text(join_texts(&left, &right)))
         }

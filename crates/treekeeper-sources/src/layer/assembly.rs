@@ -107,7 +107,8 @@ impl Assembly {
 
     /// Returns the assembly of another commit with the same settings; `vault` has sealed the values of its files.
     pub fn revised(&self, mut edits: Edits<'_>, rules: &Rules, mut vault: Vault) -> Option<Assembly> {
-        let (mut next, limits) = (self.clone(), &rules.layer_limits);
+        let mut next = self.clone();
+        let limits = &rules.layer_limits;
         next.files
             .retain(|(.., name), _| !edits.changed.contains(&**name));
         for file in edits.files {
@@ -120,8 +121,9 @@ impl Assembly {
                 Arc::make_mut(group).edit(&mut edits.mounts, &mut vault, limits)?;
             }
         }
-        let (mut tree, mut tops, mut sealed) =
-            (self.desired.tree.clone(), next.tops.clone(), next.sealed.clone());
+        let mut tree = self.desired.tree.clone();
+        let mut tops = next.tops.clone();
+        let mut sealed = next.sealed.clone();
         let walk = Walk {
             sources: &next.sources(self, &Tree::new(Part::AncestorOnly)),
             rules,
@@ -139,7 +141,8 @@ impl Assembly {
             .for_each(|group| desired.add_mount(group.mounted()));
         vault.recall(std::mem::take(&mut next.secrets), &edits.changed);
         (next.desired, next.secrets) = vault.open_at(desired, sealed.clone(), limits).ok()?;
-        (next.tops, next.sealed) = (tops, sealed);
+        next.tops = tops;
+        next.sealed = sealed;
         Some(next)
     }
 
@@ -149,7 +152,8 @@ impl Assembly {
         let files = orders.into_iter().map(|order| {
             let [old, new] =
                 [older, self].map(|it| it.files.get(order).map_or(empty, |file| &file.tree).clone());
-            let (rank, is_zkx) = (order.0, order.1);
+            let rank = order.0;
+            let is_zkx = order.1;
             let origin = Origin::File { rank, is_zkx };
             Source { origin, old, new }
         });

@@ -121,7 +121,8 @@ impl EncryptedFiles {
         destination: &Destination,
         limits: &LayerLimits,
     ) -> Result<Vec<Leaf>, Box<Diagnostic>> {
-        let (file, at) = (&declared.mount.from, &declared.mount.at);
+        let file = &declared.mount.from;
+        let at = &declared.mount.at;
         let source = Arc::new(SourceFile {
             name: self.plain_name(file).to_owned(),
             bytes: plaintext.to_vec(),

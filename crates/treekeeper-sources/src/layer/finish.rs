@@ -67,7 +67,7 @@ struct Finisher<'a> {
 }
 
 /// A node to process next.
-struct Step {
+struct PendingNode {
     draft: DraftId,
     parent: NodeId,
     depth: usize,
@@ -80,7 +80,7 @@ impl Finisher<'_> {
         let all = drafts.nodes.iter().skip(1).filter(|draft| draft.defined).count();
         let mut tree = Tree::new(Span::default());
         let base_bytes = if base.is_root() { 0 } else { base.as_str().len() };
-        let top = Step {
+        let top = PendingNode {
             draft: 0,
             parent: tree.root(),
             depth: base.names().count(),
@@ -117,8 +117,9 @@ impl Finisher<'_> {
     }
 
     /// Checks the limits at one node; a limit of paths is reported where a branch first exceeds it.
-    fn check(&mut self, drafts: &Drafts, step: &Step) {
-        let (limits, place) = (self.limits, drafts.nodes[step.draft].place);
+    fn check(&mut self, drafts: &Drafts, step: &PendingNode) {
+        let limits = self.limits;
+        let place = drafts.nodes[step.draft].place;
         let name_bytes = drafts.nodes[step.draft].name.len() + 1;
         if step.depth == limits.depth + 1 {
             self.refuse(
@@ -222,10 +223,10 @@ fn sorted_properties(draft: &mut Draft) -> (Vec<FileProperty>, Vec<u32>) {
 }
 
 /// Pushes the children of the current node, the first of them on top.
-fn push_children(drafts: &Drafts, step: &Step, id: NodeId, stack: &mut Vec<Step>) {
+fn push_children(drafts: &Drafts, step: &PendingNode, id: NodeId, stack: &mut Vec<PendingNode>) {
     for child in drafts.nodes[step.draft].children.iter().rev() {
         let path_bytes = step.path_bytes + drafts.nodes[*child].name.len() + 1;
-        stack.push(Step {
+        stack.push(PendingNode {
             draft: *child,
             parent: id,
             depth: step.depth + 1,

@@ -275,8 +275,10 @@ impl Joiner {
     fn judge_override(&mut self, id: DraftId, new: (u32, &FileProperty), old: (u32, &FileProperty)) {
         let is_of_layer = self.ranks[old.0 as usize] == self.ranks[new.0 as usize];
         if old.0 as usize >= self.base_count && is_of_layer && old.1.value != new.1.value {
-            let (here, there) = (property_place(new.0, new.1), property_place(old.0, old.1));
-            let (path, key) = (self.drafts.path(id), new.1.key.to_str_lossy());
+            let here = property_place(new.0, new.1);
+            let there = property_place(old.0, old.1);
+            let path = self.drafts.path(id);
+            let key = new.1.key.to_str_lossy();
             self.diagnostics
                 .push(refusal::overlays_differ(&self.sources, here, there, &path, &key));
         }

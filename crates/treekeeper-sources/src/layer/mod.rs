@@ -189,7 +189,8 @@ pub fn merge(
 
 /// Merges the files of one or several directories: all files of a later directory are overlays.
 fn merge_layers(files: Vec<FileTree>, rules: &Rules) -> Result<DesiredTree, Vec<Diagnostic>> {
-    let (root, layers) = (ZnodePath::root(), &rules.layers);
+    let root = ZnodePath::root();
+    let layers = &rules.layers;
     let joined = join::join(files, rules.overlay, layers, &root, join::Parents::Defined);
     let mut desired = finish::finish(joined, &root, &rules.layer_limits)?.desired;
     if rules.overlay == Overlay::Merge {

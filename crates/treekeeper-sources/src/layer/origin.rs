@@ -162,7 +162,8 @@ mod tests {
         };
         let mut out = format!("node {}\n", places(&found.nodes));
         for property in &found.properties {
-            let (key, place) = (property.key.to_str_lossy(), place(&property.origin));
+            let key = property.key.to_str_lossy();
+            let place = place(&property.origin);
             out.push_str(&format!(
                 "{key} {place} over [{}]\n",
                 places(&property.overridden)

@@ -201,7 +201,8 @@ impl Vault {
         data: &[u8],
         limits: &LayerLimits,
     ) -> Leaves {
-        let (file, at) = (&declared.mount.from, &declared.mount.at);
+        let file = &declared.mount.from;
+        let at = &declared.mount.at;
         let sealed = placeholder(&[rule.with.as_bytes(), file.as_bytes(), data]);
         let plaintext = match self.programs.destination(&rule.with) {
             Some(destination) => self
@@ -236,7 +237,8 @@ impl Vault {
                 placeholder(&[&sealed, at.join(&leaf.path).as_str().as_bytes()]),
                 secret,
             );
-            (leaf.text, leaf.at) = (String::from_utf8_lossy(&text).into_owned(), 0..0);
+            leaf.text = String::from_utf8_lossy(&text).into_owned();
+            leaf.at = 0..0;
         }
         Leaves {
             source: Arc::new(SourceFile {
@@ -280,7 +282,8 @@ impl Vault {
                 None
             });
             let (data, origin) = opened.unzip();
-            let (tree, data) = (&mut desired.tree, data.unwrap_or(sealed));
+            let tree = &mut desired.tree;
+            let data = data.unwrap_or(sealed);
             if let Some(id) = tree.find(&path).filter(|id| tree.content(*id).data != data) {
                 tree.content_mut(id).data = data;
             }
@@ -307,7 +310,8 @@ impl Vault {
         let (data, last) = if let Some(secret) = self.secrets.get(&sealed[..]).cloned() {
             (self.reveal(&secret, path, sealed, &mut origin)?, Some(secret))
         } else {
-            let (mut entries, mut last) = (decode(sealed).into_properties().into_entries(), None);
+            let mut entries = decode(sealed).into_properties().into_entries();
+            let mut last = None;
             for (_, value) in &mut entries {
                 let Value::String(text) = value else { continue };
                 let Some(secret) = self.secrets.get(text.as_bytes()).cloned() else {
@@ -341,7 +345,8 @@ impl Vault {
         let data = data
             .filter(|data| data.len() <= limits.node_data_bytes)
             .ok_or_else(|| {
-                let (file, allowed) = (&secret.file, limits.node_data_bytes);
+                let file = &secret.file;
+                let allowed = limits.node_data_bytes;
                 let message =
                     format!("with the plaintext of {file}, {path} exceeds the limit of {allowed} bytes");
                 secret.rule.fault(&message, "make the value smaller")

@@ -96,7 +96,8 @@ pub fn add_property(text: &str, node: usize, statement: &str) -> String {
 /// Adds an exported node after all statements nested below the node at an offset.
 pub fn add_node(text: &str, parent: usize, exported: &str) -> String {
     let end = block(text, parent).last().map_or(text.len(), |it| it.lines.end);
-    let (indent, step) = (inner_indent(text, parent), step(text));
+    let indent = inner_indent(text, parent);
+    let step = step(text);
     let line =
         |it: Statement<'_>| format!("{indent}{}{}\n", if it.is_node() { "" } else { step }, it.content);
     [
@@ -172,7 +173,8 @@ fn step(text: &str) -> &str {
 
 /// Removes statements; a comment after a value stays, in a line of its own.
 fn without<'a>(text: &str, removed: impl Iterator<Item = Statement<'a>>) -> String {
-    let (mut out, mut end) = (String::new(), 0);
+    let mut out = String::new();
+    let mut end = 0;
     for statement in removed {
         out.push_str(&text[end..statement.lines.start]);
         end = statement.lines.end;

@@ -21,15 +21,13 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
         diagnostics: 0,
         ..limits.clone()
     };
-    let (bytes, steps) = (
-        text_file::readable(&file.bytes),
-        parser::file_steps(file.bytes.len()),
-    );
+    let bytes = text_file::readable(&file.bytes);
+    let steps = parser::file_steps(file.bytes.len());
     let encoder = Encoder {
         file: &file.name,
         values,
         node_data_bytes: limits.node_data_bytes,
-        nodes: vec![Node::new("", 0)],
+        nodes: vec![EncoderNode::new("", 0)],
         open: Vec::new(),
         properties: Vec::new(),
         entries: Vec::new(),
@@ -49,7 +47,7 @@ struct Encoder<'a> {
     values: &'a FileValues,
     node_data_bytes: usize,
     /// The nodes in the order of the file, after its root.
-    nodes: Vec<Node<'a>>,
+    nodes: Vec<EncoderNode<'a>>,
     /// The nodes that may still get properties, outermost first.
     open: Vec<Open>,
     /// The properties of those nodes, in the same order.
@@ -60,7 +58,7 @@ struct Encoder<'a> {
     is_storable: bool,
 }
 
-struct Node<'a> {
+struct EncoderNode<'a> {
     name: &'a str,
     parent: u32,
     data: Span,
@@ -81,9 +79,9 @@ struct Entry {
     string_value: Option<Box<Value>>,
 }
 
-impl Node<'_> {
-    fn new(name: &str, parent: u32) -> Node<'_> {
-        Node {
+impl EncoderNode<'_> {
+    fn new(name: &str, parent: u32) -> EncoderNode<'_> {
+        EncoderNode {
             name,
             parent,
             data: Span::default(),
@@ -119,10 +117,8 @@ impl Encoder<'_> {
 
     /// Encodes a node; `None` if a key repeats, or if the data cannot be stored.
     fn close(&mut self, open: &Open) -> Option<()> {
-        let (node, properties) = (
-            &mut self.nodes[open.node as usize],
-            &mut self.properties[open.properties..],
-        );
+        let node = &mut self.nodes[open.node as usize];
+        let properties = &mut self.properties[open.properties..];
         properties.sort_unstable_by(|left, right| left.0.cmp(&right.0));
         if properties.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return None;
@@ -158,16 +154,19 @@ impl Encoder<'_> {
             Some(bytes) => self.data.push(bytes),
             None => self.data.add(object).ok()?,
         };
-        let (start, end) = (node.data.0 as usize, node.data.1 as usize);
+        let start = node.data.0 as usize;
+        let end = node.data.1 as usize;
         let fits = properties.is_empty() || end - start <= self.node_data_bytes;
         (fits && end < DATA_BYTES_MAX).then_some(())
     }
 
     /// Returns the tree of the nodes, whose names may be paths; `None` if two of them are one znode.
     fn finish(self) -> Option<Tree<Part>> {
-        let (nodes, data) = (self.nodes, self.data.finish());
+        let nodes = self.nodes;
+        let data = self.data.finish();
         // The first child and the next sibling of each node; 0 is none.
-        let (mut first, mut next) = (vec![0_u32; nodes.len()], vec![0_u32; nodes.len()]);
+        let mut first = vec![0_u32; nodes.len()];
+        let mut next = vec![0_u32; nodes.len()];
         for (number, node) in nodes.iter().enumerate().skip(1).rev() {
             next[number] = std::mem::replace(&mut first[node.parent as usize], number as u32);
         }
@@ -218,7 +217,8 @@ impl<'a> Sink<'a> for Encoder<'a> {
         expression: &str,
         steps_left: &mut usize,
     ) -> Result<Entry, ExpressionError> {
-        let (start, is_odd) = (self.begin(key), key.name == "string_value");
+        let start = self.begin(key);
+        let is_odd = key.name == "string_value";
         let value = if expression.starts_with('@') {
             self.values.value(directory_of(self.file), expression, key.name)?
         } else if is_odd {
@@ -246,7 +246,7 @@ impl<'a> Sink<'a> for Encoder<'a> {
             properties: self.properties.len(),
             entries: self.entries.len(),
         });
-        self.nodes.push(Node::new(name, parent));
+        self.nodes.push(EncoderNode::new(name, parent));
         self.is_storable
     }
 

@@ -48,7 +48,7 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
     };
     loop {
         let printed = Printer::new(tree, options, true, &unusual).print(start);
-        let RoundTrip { text, values, found } = proved((tree, &unusual.raw), options, printed, &limits);
+        let RoundTrip { text, values, found } = proved(tree, &unusual.raw, options, printed, &limits);
         if found.is_empty() {
             let left_out = reasons.into_iter().map(|(id, reason)| left_out(tree, id, reason));
             let mut left_out: Vec<LeftOut> = left_out.collect();
@@ -99,7 +99,8 @@ struct RoundTrip {
 
 /// Parses the printed text and compares it with the live tree.
 fn proved(
-    (tree, raw): (&LiveTree, &BTreeSet<NodeId>),
+    tree: &LiveTree,
+    raw: &BTreeSet<NodeId>,
     options: &PrintOptions,
     printed: PrinterOutput,
     limits: &ParseLimits,
@@ -152,7 +153,7 @@ fn proved(
                 Some(name) if place == 0 => name,
                 _ => tree.name(*id),
             };
-            let reason = same(&parsed, place + 1, name, &data((tree, raw), *id, options)).err()?;
+            let reason = same(&parsed, place + 1, name, &data(tree, raw, *id, options)).err()?;
             Some((*id, reason))
         }));
     }
@@ -164,7 +165,8 @@ fn proved(
 
 /// Returns the data that a node's lines must be read back as, or why there are none.
 fn data(
-    (tree, raw): (&LiveTree, &BTreeSet<NodeId>),
+    tree: &LiveTree,
+    raw: &BTreeSet<NodeId>,
     id: NodeId,
     options: &PrintOptions,
 ) -> Result<Vec<u8>, String> {

@@ -55,7 +55,8 @@ pub(super) fn read(content: &str) -> Line<'_> {
 /// Parses a generated line; `None` if a file can't hold it unchanged, since leading and trailing white space is
 /// dropped.
 pub(super) fn read_back(line: &str) -> Option<Line<'_>> {
-    let (first, last) = (*line.as_bytes().first()?, *line.as_bytes().last()?);
+    let first = *line.as_bytes().first()?;
+    let last = *line.as_bytes().last()?;
     (!blank(first) && !blank(last)).then(|| read(line))
 }
 
@@ -105,7 +106,8 @@ fn read_any<'a>(content: &'a str, line: &Words<'a>) -> Line<'a> {
 /// Returns where the quoted key of a property ends, and where its value begins.
 fn quoted_property(content: &str) -> Option<(usize, usize)> {
     let bytes = content.as_bytes();
-    let (mut end, mut next) = (0, 0);
+    let mut end = 0;
+    let mut next = 0;
     while let Some(length) = expression::literal_length(&content[next..]) {
         end = next + length;
         next = skip(bytes, end);
@@ -204,7 +206,8 @@ struct Words<'a> {
 impl<'a> Words<'a> {
     #[inline(always)]
     fn new(bytes: &'a [u8]) -> Words<'a> {
-        let (mut first, mut classes) = (0, 0);
+        let mut first = 0;
+        let mut classes = 0;
         while first < bytes.len() {
             // Skips eight bytes at a time while none of them is special.
             if let Some(eight) = bytes[first..].first_chunk() {

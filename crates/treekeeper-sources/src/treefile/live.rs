@@ -11,27 +11,31 @@ use crate::model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json
 /// tree may be as deep as its server allows.
 pub fn live_to_json(tree: &LiveTree, start: NodeId, all: bool) -> String {
     let mut out = Vec::new();
-    let mut waiting = vec![Step::Open(start, true)];
+    let mut waiting = vec![ExportStep::Open(start, true)];
     while let Some(step) = waiting.pop() {
         match step {
-            Step::Close => out.extend_from_slice(b"]}"),
-            Step::Open(id, is_first) => {
+            ExportStep::Close => out.extend_from_slice(b"]}"),
+            ExportStep::Open(id, is_first) => {
                 if !is_first {
                     out.push(b',');
                 }
                 open(tree, id, &mut out);
-                waiting.push(Step::Close);
+                waiting.push(ExportStep::Close);
                 let shown = |child: &NodeId| id != tree.root() || all || !is_hidden(tree.name(*child));
                 let children: Vec<NodeId> = tree.children(id).filter(shown).collect();
                 let steps = children.into_iter().enumerate();
-                waiting.extend(steps.map(|(place, child)| Step::Open(child, place == 0)).rev());
+                waiting.extend(
+                    steps
+                        .map(|(place, child)| ExportStep::Open(child, place == 0))
+                        .rev(),
+                );
             }
         }
     }
     String::from_utf8_lossy(&out).into_owned()
 }
 
-enum Step {
+enum ExportStep {
     /// A node, and whether it is the first of its siblings.
     Open(NodeId, bool),
     Close,

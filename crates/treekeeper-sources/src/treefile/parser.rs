@@ -146,7 +146,8 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             .iter()
             .rposition(|byte| !lines::blank(*byte))
             .map_or(indent, |last| last + 1);
-        let (at, bytes) = (start + indent, &line[indent..end]);
+        let at = start + indent;
+        let bytes = &line[indent..end];
         if line.len() > self.limits.line_bytes {
             self.report.line_too_long(at, line.len(), self.limits.line_bytes);
             return self.lost(indent);
@@ -276,7 +277,8 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             return Flow::GoOn;
         }
         let (parts, part_bytes) = levels(name);
-        let (depth, path_bytes) = (depth + parts, path_bytes + part_bytes);
+        let depth = depth + parts;
+        let path_bytes = path_bytes + part_bytes;
         if depth > self.limits.depth {
             self.report.too_deep(span, self.limits.depth);
             return Flow::GoOn;
@@ -330,7 +332,9 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
                 }
             };
         }
-        let (mut place, mut parts, mut good) = (at, 0, true);
+        let mut place = at;
+        let mut parts = 0;
+        let mut good = true;
         for part in name.split('/') {
             if !part.is_empty() {
                 parts += 1;
@@ -407,7 +411,8 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         let start = content.end() - expression.len();
         // Later lines of a text are not shown: by themselves they don't look secret.
         let shown = expression.find('\n').unwrap_or(expression.len());
-        let (from, to) = (error.span.start.min(shown), error.span.end.min(shown));
+        let from = error.span.start.min(shown);
+        let to = error.span.end.min(shown);
         let help = report::expression_help(name, expression, error.span.start).or(error.help);
         self.report.expression(
             error.code,

@@ -141,7 +141,8 @@ mod tests {
             json!({"order": "restore", "number": 7, "paths": ["/a"], "lock_wait_ms": null}),
             json!({"order": "abort"}),
         ] {
-            (stored["by"], stored["reason"]) = ("jim".into(), Value::Null);
+            stored["by"] = "jim".into();
+            stored["reason"] = Value::Null;
             assert_eq!(serde_json::to_value(read(&stored).unwrap()).unwrap(), stored);
         }
         assert!(read(&json!({"order": "sync-with", "overrides": {"later": true}, "by": "jim"})).is_err());

@@ -207,7 +207,7 @@ async fn queue<C: Client>(
     match client.ask_once(&ask).await? {
         ZkReply::Created(created) => Ok(Some(created.path.name().to_owned())),
         ZkReply::Lost(_) => Ok(None),
-        heard => Err(refusal(client, &ask, heard)),
+        reply => Err(refusal(client, &ask, reply)),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Delivery, Exchange, Fault, Multi, Step, ZkReply, ZkRequest};
+use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
 use crate::model::{DataVersion, ZnodePath};
 use crate::operation::{Op, OpFault};
 
@@ -40,16 +40,16 @@ impl Barrier {
         }
     }
 
-    fn write(&mut self, now: Duration) -> Step<bool> {
+    fn write(&mut self, now: Duration) -> ExchangeStep<bool> {
         let deadline = *self.deadline.get_or_insert(now + self.request_timeout);
         if self.tries == TRIES_MAX {
-            return Step::End(Err(Fault::Interrupted {
+            return ExchangeStep::End(Err(Fault::Interrupted {
                 action: "writing a barrier".to_owned(),
                 tries: TRIES_MAX,
             }));
         }
         self.tries += 1;
-        Step::Ask(
+        ExchangeStep::Ask(
             ZkRequest::Write(Multi::of_ops(self.checks.clone())),
             Delivery::Once { deadline },
         )
@@ -59,22 +59,22 @@ impl Barrier {
 impl Exchange for Barrier {
     type Output = bool;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<bool> {
-        match heard {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<bool> {
+        match reply {
             ZkReply::Nothing => self.write(now),
-            ZkReply::Applied(_) => Step::End(Ok(true)),
-            ZkReply::Refused(Some(_), OpFault::NoNode | OpFault::BadVersion) => Step::End(Ok(false)),
-            ZkReply::Refused(_, cause) => Step::End(Err(Fault::SessionUnusable {
+            ZkReply::Applied(_) => ExchangeStep::End(Ok(true)),
+            ZkReply::Refused(Some(_), OpFault::NoNode | OpFault::BadVersion) => ExchangeStep::End(Ok(false)),
+            ZkReply::Refused(_, cause) => ExchangeStep::End(Err(Fault::SessionUnusable {
                 action: format!("writing a barrier: {cause}"),
             })),
             ZkReply::Lost(reason) => {
                 self.last = reason;
-                Step::Wait {
+                ExchangeStep::Wait {
                     at_most: PAUSE,
                     watched: None,
                 }
             }
-            heard => Step::End(Err(Fault::unexpected("writing", "a barrier", &heard))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("writing", "a barrier", &reply))),
         }
     }
 }

@@ -194,7 +194,8 @@ impl TreeCache {
 
     /// Stores one znode as it was read; returns whether it needs no further read.
     fn put(&mut self, path: &ZnodePath, read: &LiveTree) -> bool {
-        let (known, found) = (self.tree.find(path), read.find(path));
+        let known = self.tree.find(path);
+        let found = read.find(path);
         match (known, found) {
             (None, None) => {}
             (Some(known), None) => self.tree.detach(known),

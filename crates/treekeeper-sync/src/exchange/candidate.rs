@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::{
-    Created, Delivery, Exchange, Fault, Found, NewNode, Prepare, Read, Stat, Step, ZkReply, ZkRequest,
+    Created, Delivery, Exchange, ExchangeStep, Fault, Found, NewNode, Prepare, Read, Stat, ZkReply, ZkRequest,
 };
 use crate::model::lock_queue::{CandidateStat, Contender, Queue};
 use crate::model::secret::SecretNames;
@@ -93,10 +93,10 @@ impl NewCandidate {
         }
     }
 
-    fn create(&mut self, now: Duration) -> Step<Created> {
+    fn create(&mut self, now: Duration) -> ExchangeStep<Created> {
         let deadline = *self.deadline.get_or_insert(now + self.request_timeout);
         if self.tries == TRIES_MAX {
-            return Step::End(Err(Fault::Interrupted {
+            return ExchangeStep::End(Err(Fault::Interrupted {
                 action: format!("creating a candidate in {}", self.queue.directory()),
                 tries: TRIES_MAX,
             }));
@@ -107,38 +107,38 @@ impl NewCandidate {
             prefix: format!("{}/{}", self.queue.directory(), self.queue.prefix(&self.id)),
             data: self.owner.clone().into_bytes(),
         };
-        Step::Ask(ZkRequest::Create(node), Delivery::Once { deadline })
+        ExchangeStep::Ask(ZkRequest::Create(node), Delivery::Once { deadline })
     }
 
     /// Continues to create the queue, and then the candidate.
-    fn prepare(&mut self, mut queue: Prepare, heard: ZkReply, now: Duration) -> Step<Created> {
-        match queue.next(heard, now).ended() {
+    fn prepare(&mut self, mut queue: Prepare, reply: ZkReply, now: Duration) -> ExchangeStep<Created> {
+        match queue.next(reply, now).ended() {
             Err(step) => {
                 self.stage = CandidateStep::Preparing(queue);
                 step
             }
-            Ok(Err(fault)) => Step::End(Err(fault)),
+            Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
             Ok(Ok(())) => self.create(now),
         }
     }
 
-    fn list(&mut self) -> Step<Created> {
+    fn list(&mut self) -> ExchangeStep<Created> {
         self.stage = CandidateStep::Listing;
-        Step::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
+        ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
             self.queue.directory(),
         ))]))
     }
 
     /// Checks the next node that carries our id; creates a candidate if none is left.
-    fn judge(&mut self, left: Vec<ZnodePath>, now: Duration) -> Step<Created> {
+    fn judge(&mut self, left: Vec<ZnodePath>, now: Duration) -> ExchangeStep<Created> {
         let Some(next) = left.last().cloned() else {
             return self.create(now);
         };
         self.stage = CandidateStep::Judging(left);
-        Step::repeat(ZkRequest::Stat(next))
+        ExchangeStep::repeat(ZkRequest::Stat(next))
     }
 
-    fn listed(&mut self, names: &[String], now: Duration) -> Step<Created> {
+    fn listed(&mut self, names: &[String], now: Duration) -> ExchangeStep<Created> {
         let directory = ZnodePath::fixed(self.queue.directory());
         let ours = names.iter().filter(|name| name.starts_with(&self.id));
         let ours = ours.map(|name| directory.join(name)).collect();
@@ -151,10 +151,10 @@ impl NewCandidate {
         stat: Option<Stat>,
         session: i64,
         now: Duration,
-    ) -> Step<Created> {
+    ) -> ExchangeStep<Created> {
         let looked_at = left.pop();
         match (looked_at, stat.filter(|stat| stat.ephemeral_owner == session)) {
-            (Some(path), Some(stat)) => Step::End(Ok(Created {
+            (Some(path), Some(stat)) => ExchangeStep::End(Ok(Created {
                 path,
                 ctime_ms: stat.ctime_ms,
                 siblings: None,
@@ -167,39 +167,41 @@ impl NewCandidate {
 impl Exchange for NewCandidate {
     type Output = Created;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<Self::Output> {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
         let directory = self.queue.directory();
         let stage = std::mem::replace(&mut self.stage, CandidateStep::Creating);
-        match (stage, heard) {
+        match (stage, reply) {
             (CandidateStep::Creating, ZkReply::Nothing) => self.create(now),
             (CandidateStep::Creating, ZkReply::Created(created)) => {
                 debug_assert!(
                     created.path.name().starts_with(&self.id),
                     "the server only adds a number to the name"
                 );
-                Step::End(Ok(created))
+                ExchangeStep::End(Ok(created))
             }
             (CandidateStep::Creating, ZkReply::Lost(_)) => self.list(),
             (CandidateStep::Creating, ZkReply::Refused(_, OpFault::NoNode)) => {
                 self.prepare(Prepare::queue(self.queue), ZkReply::Nothing, now)
             }
-            (CandidateStep::Preparing(queue), heard) => self.prepare(queue, heard, now),
+            (CandidateStep::Preparing(queue), reply) => self.prepare(queue, reply, now),
             (CandidateStep::Creating, ZkReply::Refused(_, cause)) => {
-                Step::End(Err(Fault::refused("creating a candidate in", directory, cause)))
+                ExchangeStep::End(Err(Fault::refused("creating a candidate in", directory, cause)))
             }
             (CandidateStep::Listing, ZkReply::Found(found)) => match found.into_iter().next() {
                 Some(Found::Children(names)) => self.listed(&names, now),
                 Some(Found::Absent) => self.create(now),
-                other => Step::End(Err(Fault::unexpected("listing", directory, &other))),
+                other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
             },
             (CandidateStep::Judging(left), ZkReply::Stat(stat, session)) => {
                 self.judged(left, stat, session, now)
             }
-            (_, ZkReply::Refused(_, cause)) => Step::End(Err(Fault::refused("listing", directory, cause))),
-            (_, heard) => Step::End(Err(Fault::unexpected(
+            (_, ZkReply::Refused(_, cause)) => {
+                ExchangeStep::End(Err(Fault::refused("listing", directory, cause)))
+            }
+            (_, reply) => ExchangeStep::End(Err(Fault::unexpected(
                 "creating a candidate in",
                 directory,
-                &heard,
+                &reply,
             ))),
         }
     }

@@ -13,7 +13,7 @@ pub(super) const TRIES_MAX: usize = 5;
 
 /// A znode as it was read.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub struct ReadNode {
     pub data: SharedBytes,
     pub stat: Stat,
 }
@@ -58,16 +58,16 @@ pub trait Client {
     async fn reconnected(&self);
 
     /// Reads a znode; `None` if it is absent.
-    async fn get(&self, path: &str) -> Result<Option<Node>, Self::Error> {
+    async fn get(&self, path: &str) -> Result<Option<ReadNode>, Self::Error> {
         let ask = ZkRequest::Read(vec![Read::Data(ZnodePath::spelled(path))]);
         match read(self, &ask).await? {
-            Found::Data(data, stat) => Ok(Some(Node { data, stat })),
+            Found::Data(data, stat) => Ok(Some(ReadNode { data, stat })),
             _ => Ok(None),
         }
     }
 
     /// Like [`Client::get`], but a znode that may not be read counts as absent.
-    async fn get_permitted(&self, path: &str) -> Result<Option<Node>, Self::Error> {
+    async fn get_permitted(&self, path: &str) -> Result<Option<ReadNode>, Self::Error> {
         match self.get(path).await {
             Err(error) if Self::is_denied(&error) => Ok(None),
             read => read,
@@ -81,7 +81,7 @@ pub trait Client {
             ZkReply::Found(found) => found
                 .try_into()
                 .map_err(|found| refusal(self, &ask, ZkReply::Found(found)))?,
-            heard => return Err(refusal(self, &ask, heard)),
+            reply => return Err(refusal(self, &ask, reply)),
         };
         for found in &all {
             if let Found::Refused(cause) = found
@@ -107,7 +107,7 @@ pub trait Client {
         let ask = ZkRequest::Stat(ZnodePath::spelled(path));
         match self.ask(&ask).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
-            heard => Err(refusal(self, &ask, heard)),
+            reply => Err(refusal(self, &ask, reply)),
         }
     }
 
@@ -117,7 +117,7 @@ pub trait Client {
         match self.ask(&ask).await? {
             ZkReply::Created(created) => Ok(Some(created.path)),
             ZkReply::Refused(_, OpFault::NodeExists) => Ok(None),
-            heard => Err(refusal(self, &ask, heard)),
+            reply => Err(refusal(self, &ask, reply)),
         }
     }
 
@@ -127,7 +127,7 @@ pub trait Client {
         match self.ask(&ask).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
             ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => Ok(None),
-            heard => Err(refusal(self, &ask, heard)),
+            reply => Err(refusal(self, &ask, reply)),
         }
     }
 
@@ -137,7 +137,7 @@ pub trait Client {
         match self.ask(&ask).await? {
             ZkReply::Done => Ok(true),
             ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
-            heard => Err(refusal(self, &ask, heard)),
+            reply => Err(refusal(self, &ask, reply)),
         }
     }
 }
@@ -148,11 +148,11 @@ pub(super) fn creation(path: &str, data: &[u8], kind: Kind) -> ZkRequest {
 }
 
 /// Returns the error for an answer that the caller cannot continue with.
-pub(super) fn refusal<C: Client + ?Sized>(client: &C, ask: &ZkRequest, heard: ZkReply) -> C::Error {
+pub(super) fn refusal<C: Client + ?Sized>(client: &C, ask: &ZkRequest, reply: ZkReply) -> C::Error {
     let (action, path) = ask.subject();
-    client.error_of(match heard {
+    client.error_of(match reply {
         ZkReply::Refused(_, cause) => Fault::refused(action, path, cause),
-        heard => Fault::unexpected(action, path, &heard),
+        reply => Fault::unexpected(action, path, &reply),
     })
 }
 
@@ -166,12 +166,12 @@ pub(super) fn contended<C: Client>(client: &C, action: &'static str, path: &str)
 }
 
 async fn read<C: Client + ?Sized>(client: &C, ask: &ZkRequest) -> Result<Found, C::Error> {
-    let heard = match client.ask(ask).await? {
+    let reply = match client.ask(ask).await? {
         ZkReply::Found(mut found) if found.len() == 1 => match found.remove(0) {
             Found::Refused(cause) => ZkReply::Refused(None, cause),
             found => return Ok(found),
         },
-        heard => heard,
+        reply => reply,
     };
-    Err(refusal(client, ask, heard))
+    Err(refusal(client, ask, reply))
 }

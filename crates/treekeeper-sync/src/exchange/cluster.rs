@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Exchange, Fault, FollowLinks, Found, LinkCache, Need, Read, Step, ZkReply, ZkRequest};
+use super::{Exchange, ExchangeStep, Fault, FollowLinks, Found, LinkCache, Need, Read, ZkReply, ZkRequest};
 use crate::model::cluster::{
     ClusterReading, ClusterState, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
     STATE_PATH, StateNode, StateReading,
@@ -108,7 +108,7 @@ impl ReadCluster {
         reads
     }
 
-    fn own_found(&mut self, found: Vec<Found>) -> Step<ClusterReading> {
+    fn own_found(&mut self, found: Vec<Found>) -> ExchangeStep<ClusterReading> {
         let reads = self.reads();
         debug_assert!(reads.len() == found.len(), "each read has an answer");
         for (read, found) in reads.iter().zip(found) {
@@ -120,7 +120,7 @@ impl ReadCluster {
                 continue;
             }
             if let Err(fault) = self.own.take(read, found, &self.hosts_path) {
-                return Step::End(Err(fault));
+                return ExchangeStep::End(Err(fault));
             }
         }
         self.own.finish();
@@ -128,7 +128,7 @@ impl ReadCluster {
             self.hosts_path = recorded;
             self.own = OwnNodes::default();
             self.stage = ReadClusterStep::Own;
-            return Step::repeat(ZkRequest::Read(self.reads()));
+            return ExchangeStep::repeat(ZkRequest::Read(self.reads()));
         }
         let is_stopped = self
             .own
@@ -149,12 +149,12 @@ impl ReadCluster {
         matches!(self.depth, Depth::Fleet | Depth::Permitted) && self.own.state.is_some()
     }
 
-    fn ask_hosts(&mut self, need: Need) -> Step<ClusterReading> {
+    fn ask_hosts(&mut self, need: Need) -> ExchangeStep<ClusterReading> {
         let hosts = self.own.names.len();
         if hosts > HOSTS_MAX {
             let limit = HOSTS_MAX;
             return match need {
-                Need::Must | Need::Permitted => Step::End(Err(Fault::TooManyHosts { hosts, limit })),
+                Need::Must | Need::Permitted => ExchangeStep::End(Err(Fault::TooManyHosts { hosts, limit })),
                 Need::May => self.end(),
             };
         }
@@ -168,12 +168,13 @@ impl ReadCluster {
             scope.subtrees.push(ZnodePath::fixed(ROSTER_PATH));
             scope.nodes.push(ZnodePath::fixed(ROLLOUT_PATH));
         }
-        Step::Observe(scope, need)
+        ExchangeStep::Observe(scope, need)
     }
 
     /// Takes the hosts; a host that disappeared between the two reads is not counted.
-    fn hosts_found(&mut self, live: &LiveTree, now: Duration) -> Step<ClusterReading> {
-        let (mut linked, mut followed) = (Vec::new(), LinkCache::default());
+    fn hosts_found(&mut self, live: &LiveTree, now: Duration) -> ExchangeStep<ClusterReading> {
+        let mut linked = Vec::new();
+        let mut followed = LinkCache::default();
         for name in std::mem::take(&mut self.own.names) {
             let path = self.host(&name);
             let Some(node) = live.find(&path).map(|id| live.content(id)) else {
@@ -222,7 +223,7 @@ impl ReadCluster {
         followed: LinkCache,
         mut linked: Vec<(usize, ZnodePath)>,
         now: Duration,
-    ) -> Step<ClusterReading> {
+    ) -> ExchangeStep<ClusterReading> {
         let Some((place, path)) = linked.pop() else {
             return self.end();
         };
@@ -249,11 +250,11 @@ impl ReadCluster {
         self.hosts_path.path().join(name)
     }
 
-    fn end(&mut self) -> Step<ClusterReading> {
+    fn end(&mut self) -> ExchangeStep<ClusterReading> {
         let own = std::mem::take(&mut self.own);
         let hosts = std::mem::take(&mut self.hosts);
         let configured = self.configured.clone();
-        Step::End(Ok(ClusterReading {
+        ExchangeStep::End(Ok(ClusterReading {
             other_hosts: configured.filter(|configured| *configured != self.hosts_path),
             hosts_path: self.hosts_path.clone(),
             hosts_node: own.hosts_node,
@@ -342,16 +343,16 @@ impl OwnNodes {
 impl Exchange for ReadCluster {
     type Output = ClusterReading;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<ClusterReading> {
-        match (std::mem::replace(&mut self.stage, ReadClusterStep::Begin), heard) {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ClusterReading> {
+        match (std::mem::replace(&mut self.stage, ReadClusterStep::Begin), reply) {
             (ReadClusterStep::Begin, ZkReply::Nothing) => {
                 self.stage = ReadClusterStep::Own;
-                Step::repeat(ZkRequest::Read(self.reads()))
+                ExchangeStep::repeat(ZkRequest::Read(self.reads()))
             }
             (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
             (ReadClusterStep::Hosts, ZkReply::Tree(live)) => self.hosts_found(&live, now),
             (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
-            (ReadClusterStep::Links(place, mut link, linked), heard) => match link.next(heard, now).ended() {
+            (ReadClusterStep::Links(place, mut link, linked), reply) => match link.next(reply, now).ended() {
                 Err(step) => {
                     self.stage = ReadClusterStep::Links(place, link, linked);
                     step
@@ -376,15 +377,15 @@ impl Exchange for ReadCluster {
                     self.follow(link.into_followed(), linked, now)
                 }
             },
-            (_, ZkReply::Refused(_, cause)) => Step::End(Err(Fault::refused(
+            (_, ZkReply::Refused(_, cause)) => ExchangeStep::End(Err(Fault::refused(
                 "reading",
                 self.hosts_path.path().as_str(),
                 cause,
             ))),
-            (_, heard) => Step::End(Err(Fault::unexpected(
+            (_, reply) => ExchangeStep::End(Err(Fault::unexpected(
                 "reading",
                 self.hosts_path.path().as_str(),
-                &heard,
+                &reply,
             ))),
         }
     }

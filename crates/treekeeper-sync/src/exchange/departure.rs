@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::{Exchange, Fault, Found, Read, Step, ZkReply, ZkRequest};
+use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
 use crate::model::ZnodePath;
 use crate::model::cluster::LockStyle;
 use crate::model::lock_queue::Queue;
@@ -42,17 +42,17 @@ impl AwaitLockExpiry {
         }
     }
 
-    fn list(&mut self) -> Step<bool> {
+    fn list(&mut self) -> ExchangeStep<bool> {
         match self.queues.get(self.place) {
-            None => Step::End(Ok(true)),
+            None => ExchangeStep::End(Ok(true)),
             Some(queue) => {
                 let directory = ZnodePath::fixed(queue.directory());
-                Step::repeat(ZkRequest::Read(vec![Read::Children(directory)]))
+                ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(directory)]))
             }
         }
     }
 
-    fn listed(&mut self, names: &[String], now: Duration) -> Step<bool> {
+    fn listed(&mut self, names: &[String], now: Duration) -> ExchangeStep<bool> {
         let directory = self.queues[self.place].directory();
         let is_leftover = |candidate: &ZnodePath| {
             let name = candidate.as_str().strip_prefix(directory);
@@ -64,10 +64,10 @@ impl AwaitLockExpiry {
             return self.list();
         }
         if self.deadline.is_some_and(|deadline| now > deadline) {
-            return Step::End(Ok(false));
+            return ExchangeStep::End(Ok(false));
         }
         self.place = 0;
-        Step::Wait {
+        ExchangeStep::Wait {
             at_most: PAUSE,
             watched: None,
         }
@@ -77,19 +77,21 @@ impl AwaitLockExpiry {
 impl Exchange for AwaitLockExpiry {
     type Output = bool;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<bool> {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<bool> {
         self.deadline.get_or_insert(now + self.wait);
         let directory = self.queues.get(self.place).map_or("/", |queue| queue.directory());
-        match heard {
+        match reply {
             ZkReply::Nothing => self.list(),
             ZkReply::Found(found) => match found.into_iter().next() {
                 Some(Found::Children(names)) => self.listed(&names, now),
                 Some(Found::Absent) => self.listed(&[], now),
-                Some(Found::Refused(cause)) => Step::End(Err(Fault::refused("listing", directory, cause))),
-                other => Step::End(Err(Fault::unexpected("listing", directory, &other))),
+                Some(Found::Refused(cause)) => {
+                    ExchangeStep::End(Err(Fault::refused("listing", directory, cause)))
+                }
+                other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
             },
-            ZkReply::Refused(_, cause) => Step::End(Err(Fault::refused("listing", directory, cause))),
-            heard => Step::End(Err(Fault::unexpected("listing", directory, &heard))),
+            ZkReply::Refused(_, cause) => ExchangeStep::End(Err(Fault::refused("listing", directory, cause))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &reply))),
         }
     }
 }

@@ -56,9 +56,9 @@ impl Fault {
     pub(super) fn unexpected(
         action: &'static str,
         path: impl Into<String>,
-        heard: &impl std::fmt::Debug,
+        reply: &impl std::fmt::Debug,
     ) -> Fault {
-        let mut reason = format!("{heard:?}");
+        let mut reason = format!("{reply:?}");
         // An answer may hold a complete tree.
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
         Fault::Unexpected {

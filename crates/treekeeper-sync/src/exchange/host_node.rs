@@ -39,7 +39,7 @@ pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) ->
             match client.ask_once(&ask).await? {
                 ZkReply::Done => return Ok(Claim::Replaced(decode(&old.data).into_properties())),
                 ZkReply::Lost(_) | ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
-                heard => return Err(refusal(client, &ask, heard)),
+                reply => return Err(refusal(client, &ask, reply)),
             }
         } else if old.stat.ephemeral_owner != client.id() {
             return Ok(Claim::Taken);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Exchange, Fault, Found, Read, Step, ZkReply, ZkRequest};
+use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
 use crate::model::links::{KnownZnodes, LinkError};
 use crate::model::secret::without_hashes;
 use crate::model::{Properties, ZnodePath, decode};
@@ -52,26 +52,26 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
         self.followed
     }
 
-    fn ask(&mut self) -> Step<Result<T, LinkError>> {
+    fn ask(&mut self) -> ExchangeStep<Result<T, LinkError>> {
         loop {
             let path = match (self.question)(&self.followed.known) {
                 Err(LinkError::Need(path)) => path,
-                answer => return Step::End(Ok(answer)),
+                answer => return ExchangeStep::End(Ok(answer)),
             };
             if self.followed.reads == READS_MAX {
-                return Step::End(Err(Fault::TooManyLinks { limit: READS_MAX }));
+                return ExchangeStep::End(Err(Fault::TooManyLinks { limit: READS_MAX }));
             }
             self.followed.reads += 1;
             if ZnodePath::parse(path.as_str()).is_ok() {
                 self.needed = Some(path.clone());
-                return Step::repeat(ZkRequest::Read(vec![Read::Data(path)]));
+                return ExchangeStep::repeat(ZkRequest::Read(vec![Read::Data(path)]));
             }
             // A path that no server accepts does not exist.
             self.followed.known.learn(path, None);
         }
     }
 
-    fn found(&mut self, found: Option<Found>) -> Step<Result<T, LinkError>> {
+    fn found(&mut self, found: Option<Found>) -> ExchangeStep<Result<T, LinkError>> {
         let Some(path) = self.needed.take() else {
             return self.ask();
         };
@@ -81,12 +81,12 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
                 Some(decode(masked.as_deref().unwrap_or(&data)).into_properties())
             }
             // Every server has a root, and so has every existing chroot.
-            Some(Found::Absent) if path.is_root() => return Step::End(Err(Fault::NoChroot)),
+            Some(Found::Absent) if path.is_root() => return ExchangeStep::End(Err(Fault::NoChroot)),
             Some(Found::Absent) => None,
             Some(Found::Refused(cause)) => {
-                return Step::End(Err(Fault::refused("reading", path.as_str(), cause)));
+                return ExchangeStep::End(Err(Fault::refused("reading", path.as_str(), cause)));
             }
-            other => return Step::End(Err(Fault::unexpected("reading", path.as_str(), &other))),
+            other => return ExchangeStep::End(Err(Fault::unexpected("reading", path.as_str(), &other))),
         };
         self.followed.known.learn(path, properties);
         self.ask()
@@ -96,12 +96,12 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
 impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> Exchange for FollowLinks<F> {
     type Output = Result<T, LinkError>;
 
-    fn next(&mut self, heard: ZkReply, _now: Duration) -> Step<Self::Output> {
-        match heard {
+    fn next(&mut self, reply: ZkReply, _now: Duration) -> ExchangeStep<Self::Output> {
+        match reply {
             ZkReply::Nothing => self.ask(),
             ZkReply::Found(found) => self.found(found.into_iter().next()),
             ZkReply::Refused(_, cause) => self.found(Some(Found::Refused(cause))),
-            heard => Step::End(Err(Fault::unexpected("following", "links", &heard))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("following", "links", &reply))),
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::turn::Turn;
-use super::{Created, Exchange, Found, NewCandidate, Release, Step, ZkReply};
+use super::{Created, Exchange, ExchangeStep, Found, NewCandidate, Release, ZkReply};
 use crate::model::ZnodePath;
 use crate::model::cluster::LockStyle;
 use crate::model::lock_queue::Queue;
@@ -76,18 +76,19 @@ impl Acquire {
     }
 
     /// Joins the next queue, or holds the lock if there is none left.
-    fn next_queue(&mut self, now: Duration) -> Step<Option<LockHeld>> {
+    fn next_queue(&mut self, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         let place = self.candidates.len();
         let Some((queue, id)) = Queue::of(self.style).get(place).zip(self.ids.get(place)) else {
             self.stage = AcquireStep::Over;
-            return Step::End(Ok(None));
+            return ExchangeStep::End(Ok(None));
         };
-        let (id, owner) = (id.clone(), self.owner.clone());
+        let id = id.clone();
+        let owner = self.owner.clone();
         self.stage = AcquireStep::Creating(NewCandidate::new(*queue, id, owner, self.waiting.for_answers));
         self.next(ZkReply::Nothing, now)
     }
 
-    fn made(&mut self, created: Created, now: Duration) -> Step<Option<LockHeld>> {
+    fn made(&mut self, created: Created, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         let Created {
             path: candidate,
             ctime_ms: created_ms,
@@ -106,7 +107,7 @@ impl Acquire {
         self.next(listed.unwrap_or(ZkReply::Nothing), now)
     }
 
-    fn waited(&mut self, held: Option<LockHeld>, now: Duration) -> Step<Option<LockHeld>> {
+    fn waited(&mut self, held: Option<LockHeld>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         let Some(held) = held else {
             return self.next_queue(now);
         };
@@ -119,26 +120,26 @@ impl Acquire {
 impl Exchange for Acquire {
     type Output = Option<LockHeld>;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<Self::Output> {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
         if self.deadline.is_none() {
             self.deadline = Some(now + self.waiting.for_others);
             return self.next_queue(now);
         }
         match &mut self.stage {
-            AcquireStep::Over => Step::End(Ok(None)),
-            AcquireStep::Creating(candidate) => match candidate.next(heard, now).ended() {
+            AcquireStep::Over => ExchangeStep::End(Ok(None)),
+            AcquireStep::Creating(candidate) => match candidate.next(reply, now).ended() {
                 Err(step) => step,
-                Ok(Err(fault)) => Step::End(Err(fault)),
+                Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
                 Ok(Ok(created)) => self.made(created, now),
             },
-            AcquireStep::Queueing(turn) => match turn.next(heard, now).ended() {
+            AcquireStep::Queueing(turn) => match turn.next(reply, now).ended() {
                 Err(step) => step,
-                Ok(Err(fault)) => Step::End(Err(fault)),
+                Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
                 Ok(Ok(held)) => self.waited(held, now),
             },
-            AcquireStep::Releasing(release, held) => match release.next(heard, now).ended() {
+            AcquireStep::Releasing(release, held) => match release.next(reply, now).ended() {
                 Err(step) => step,
-                Ok(_) => Step::End(Ok(Some(held.clone()))),
+                Ok(_) => ExchangeStep::End(Ok(Some(held.clone()))),
             },
         }
     }

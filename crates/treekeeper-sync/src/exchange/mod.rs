@@ -41,7 +41,7 @@ pub use audit::{append_audit, read_audit};
 pub use barrier::Barrier;
 pub use cache::{Missing, TreeCache};
 pub use candidate::{NewCandidate, contender, unread_contender};
-pub use client::{Client, Node};
+pub use client::{Client, ReadNode};
 pub use cluster::ReadCluster;
 pub use departure::AwaitLockExpiry;
 pub use fault::Fault;
@@ -72,12 +72,12 @@ pub trait Exchange {
     /// Returns the next step, given the result of the last one (`ZkReply::Nothing` at first and after a wait).
     ///
     /// `now` is the time since some moment before the exchange began, by a monotonic clock.
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<Self::Output>;
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output>;
 }
 
 /// The next step of an exchange.
 #[derive(Debug)]
-pub enum Step<T> {
+pub enum ExchangeStep<T> {
     Ask(ZkRequest, Delivery),
     /// Read these znodes as fast as the server can: `ZkReply::Tree`.
     Observe(Scope, Need),
@@ -101,19 +101,19 @@ pub enum Need {
     May,
 }
 
-impl<T> Step<T> {
+impl<T> ExchangeStep<T> {
     /// Returns the end of an inner exchange, or its step converted to one of the outer exchange.
-    fn ended<U>(self) -> Result<Result<T, Fault>, Step<U>> {
+    fn ended<U>(self) -> Result<Result<T, Fault>, ExchangeStep<U>> {
         match self {
-            Step::End(end) => Ok(end),
-            Step::Ask(ask, delivery) => Err(Step::Ask(ask, delivery)),
-            Step::Observe(scope, need) => Err(Step::Observe(scope, need)),
-            Step::Wait { at_most, watched } => Err(Step::Wait { at_most, watched }),
+            ExchangeStep::End(end) => Ok(end),
+            ExchangeStep::Ask(ask, delivery) => Err(ExchangeStep::Ask(ask, delivery)),
+            ExchangeStep::Observe(scope, need) => Err(ExchangeStep::Observe(scope, need)),
+            ExchangeStep::Wait { at_most, watched } => Err(ExchangeStep::Wait { at_most, watched }),
         }
     }
 
-    fn repeat(ask: ZkRequest) -> Step<T> {
-        Step::Ask(ask, Delivery::Repeat)
+    fn repeat(ask: ZkRequest) -> ExchangeStep<T> {
+        ExchangeStep::Ask(ask, Delivery::Repeat)
     }
 }
 

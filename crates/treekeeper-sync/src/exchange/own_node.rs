@@ -1,6 +1,6 @@
 //! Writes of treekeeper's small znodes outside a sync: requests, pauses, heals, the outbox and the audit log.
 
-use super::client::{Client, Node, creation, refusal};
+use super::client::{Client, ReadNode, creation, refusal};
 use super::{Fault, Kind, Mode, NewNode, ZkReply, ZkRequest};
 use crate::model::ZnodePath;
 use crate::model::cluster::OWN_PATH;
@@ -16,7 +16,7 @@ pub const UPDATE_TRIES_MAX: usize = 8;
 pub async fn update_own<C: Client, T, E: From<C::Error>>(
     client: &C,
     path: &str,
-    mut change: impl AsyncFnMut(Option<Node>) -> Result<(T, Option<Vec<u8>>), E>,
+    mut change: impl AsyncFnMut(Option<ReadNode>) -> Result<(T, Option<Vec<u8>>), E>,
 ) -> Result<Option<T>, E> {
     for _ in 0..UPDATE_TRIES_MAX {
         let old = client.get(path).await?;
@@ -53,7 +53,7 @@ pub(super) async fn create_below_own<C: Client>(
         ZkReply::Created(created) => return Ok(Some(created.path)),
         ZkReply::Refused(_, OpFault::NodeExists) => return Ok(None),
         ZkReply::Refused(_, OpFault::NoNode) => {}
-        heard => return Err(refusal(client, &ask, heard)),
+        reply => return Err(refusal(client, &ask, reply)),
     }
     let parent = path.rsplit_once('/').map_or(OWN_PATH, |(parent, _)| parent);
     for directory in [OWN_PATH, parent] {
@@ -70,6 +70,6 @@ pub(super) async fn create_directory<C: Client>(client: &C, path: &str) -> Resul
     match client.ask(&ask).await? {
         ZkReply::Created(_) | ZkReply::Refused(_, OpFault::NodeExists) => Ok(true),
         ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
-        heard => Err(refusal(client, &ask, heard)),
+        reply => Err(refusal(client, &ask, reply)),
     }
 }

@@ -73,8 +73,8 @@ impl Pipeline {
     /// Handles the replies to the ACL calls, in order.
     pub fn handle_acl_replies(&mut self, replies: Vec<ZkReply>) {
         self.owes_calls = false;
-        for (call, heard) in self.commitment.acl_calls(self.next - 1).iter().zip(replies) {
-            match heard {
+        for (call, reply) in self.commitment.acl_calls(self.next - 1).iter().zip(replies) {
+            match reply {
                 ZkReply::Done => {}
                 ZkReply::Refused(_, cause) => {
                     self.end.get_or_insert(CommitAnswer::AclRejected {
@@ -85,7 +85,7 @@ impl Pipeline {
                 }
                 // The call may still be in flight, which only a barrier rules out.
                 ZkReply::Lost(reason) => self.end = Some(CommitAnswer::Unknown(reason)),
-                heard => self.end = Some(CommitAnswer::Unknown(format!("{heard:?}"))),
+                reply => self.end = Some(CommitAnswer::Unknown(format!("{reply:?}"))),
             }
         }
     }
@@ -101,7 +101,7 @@ impl Pipeline {
     }
 
     /// Takes the reply to the oldest unanswered transaction and returns how many changes it applied.
-    pub fn heard(&mut self, heard: ZkReply) -> usize {
+    pub fn heard(&mut self, reply: ZkReply) -> usize {
         debug_assert!(
             self.is_waiting(),
             "an answer belongs to a transaction that was sent"
@@ -111,7 +111,7 @@ impl Pipeline {
         if self.end.is_some() {
             return 0;
         }
-        match heard {
+        match reply {
             ZkReply::Applied(zxid) => {
                 debug_assert!(
                     zxid.is_none() || zxid > self.last_zxid,
@@ -129,7 +129,7 @@ impl Pipeline {
                 });
             }
             ZkReply::Lost(reason) => self.end = Some(CommitAnswer::Unknown(reason)),
-            heard => self.end = Some(CommitAnswer::Unknown(format!("{heard:?}"))),
+            reply => self.end = Some(CommitAnswer::Unknown(format!("{reply:?}"))),
         }
         0
     }
@@ -138,7 +138,8 @@ impl Pipeline {
     pub fn end(self) -> CommitAnswer {
         debug_assert!(!self.is_waiting(), "every answer was heard");
         let is_whole = self.answered == self.commitment.transactions().len();
-        let (transactions, zxid) = (self.answered, self.last_zxid);
+        let transactions = self.answered;
+        let zxid = self.last_zxid;
         self.end.unwrap_or(if is_whole {
             CommitAnswer::Applied { zxid }
         } else {

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::{Exchange, Fault, NewNode, Step, ZkReply, ZkRequest};
+use super::{Exchange, ExchangeStep, Fault, NewNode, ZkReply, ZkRequest};
 use crate::model::ZnodePath;
 use crate::model::cluster::{OWN_PATH, ROOTS_PATH, STATE_PATH};
 use crate::model::history::HISTORY_PATH;
@@ -81,17 +81,17 @@ impl Prepare {
     }
 
     /// Checks the next node, or ends.
-    fn look(&mut self) -> Step<()> {
+    fn look(&mut self) -> ExchangeStep<()> {
         let Some(next) = self.missing.front() else {
-            return Step::End(Ok(()));
+            return ExchangeStep::End(Ok(()));
         };
         self.stage = PrepareStep::Looking;
-        Step::repeat(ZkRequest::Stat(next.path.clone()))
+        ExchangeStep::repeat(ZkRequest::Stat(next.path.clone()))
     }
 
-    fn absent(&mut self) -> Step<()> {
+    fn absent(&mut self) -> ExchangeStep<()> {
         let Some(mut absent) = self.missing.pop_front() else {
-            return Step::End(Ok(()));
+            return ExchangeStep::End(Ok(()));
         };
         if let Some((path, data)) = absent.parent.take() {
             self.missing.push_front(absent);
@@ -101,11 +101,11 @@ impl Prepare {
         self.stage = PrepareStep::Creating;
         let node = NewNode::Persistent(absent.path.clone(), absent.data.clone());
         self.missing.push_front(absent);
-        Step::repeat(ZkRequest::Create(node))
+        ExchangeStep::repeat(ZkRequest::Create(node))
     }
 
     /// Continues with the next node; this one exists.
-    fn there(&mut self) -> Step<()> {
+    fn there(&mut self) -> ExchangeStep<()> {
         self.missing.pop_front();
         self.look()
     }
@@ -124,9 +124,9 @@ impl Missing {
 impl Exchange for Prepare {
     type Output = ();
 
-    fn next(&mut self, heard: ZkReply, _now: Duration) -> Step<()> {
+    fn next(&mut self, reply: ZkReply, _now: Duration) -> ExchangeStep<()> {
         let path = self.missing.front().map_or("/", |next| next.path.as_str());
-        match (&self.stage, heard) {
+        match (&self.stage, reply) {
             (PrepareStep::Idle, _) => self.look(),
             (PrepareStep::Looking, ZkReply::Stat(None, _)) => self.absent(),
             // Only a znode that exists has an ACL that can deny the read.
@@ -138,12 +138,14 @@ impl Exchange for Prepare {
                 self.there()
             }
             // All parents were created before: only the chroot's can be missing.
-            (PrepareStep::Creating, ZkReply::Refused(_, OpFault::NoNode)) => Step::End(Err(Fault::NoChroot)),
-            (PrepareStep::Creating, ZkReply::Refused(_, cause)) => {
-                Step::End(Err(Fault::refused("creating", path, cause)))
+            (PrepareStep::Creating, ZkReply::Refused(_, OpFault::NoNode)) => {
+                ExchangeStep::End(Err(Fault::NoChroot))
             }
-            (_, ZkReply::Refused(_, cause)) => Step::End(Err(Fault::refused("reading", path, cause))),
-            (_, heard) => Step::End(Err(Fault::unexpected("creating", path, &heard))),
+            (PrepareStep::Creating, ZkReply::Refused(_, cause)) => {
+                ExchangeStep::End(Err(Fault::refused("creating", path, cause)))
+            }
+            (_, ZkReply::Refused(_, cause)) => ExchangeStep::End(Err(Fault::refused("reading", path, cause))),
+            (_, reply) => ExchangeStep::End(Err(Fault::unexpected("creating", path, &reply))),
         }
     }
 }

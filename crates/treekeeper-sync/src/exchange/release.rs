@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Delivery, Exchange, Fault, Step, ZkReply, ZkRequest};
+use super::{Delivery, Exchange, ExchangeStep, Fault, ZkReply, ZkRequest};
 use crate::model::ZnodePath;
 use crate::operation::OpFault;
 
@@ -34,29 +34,29 @@ impl Release {
 impl Exchange for Release {
     type Output = ();
 
-    fn next(&mut self, heard: ZkReply, _now: Duration) -> Step<()> {
-        match heard {
+    fn next(&mut self, reply: ZkReply, _now: Duration) -> ExchangeStep<()> {
+        match reply {
             ZkReply::Nothing => {}
             ZkReply::Done | ZkReply::Refused(_, OpFault::NoNode) => drop(self.left.pop()),
             // A candidate that can't be deleted disappears with the session.
             ZkReply::Lost(_) | ZkReply::Refused(..) if self.delivery == Delivery::Try => {
-                return Step::End(Ok(()));
+                return ExchangeStep::End(Ok(()));
             }
             ZkReply::Refused(_, cause) => {
                 let path = self.left.last().map_or("/", ZnodePath::as_str);
-                return Step::End(Err(Fault::refused("deleting", path, cause)));
+                return ExchangeStep::End(Err(Fault::refused("deleting", path, cause)));
             }
-            heard => {
-                return Step::End(Err(Fault::unexpected(
+            reply => {
+                return ExchangeStep::End(Err(Fault::unexpected(
                     "deleting",
                     "the lock's candidates",
-                    &heard,
+                    &reply,
                 )));
             }
         }
         match self.left.last() {
-            Some(candidate) => Step::Ask(ZkRequest::Delete(candidate.clone()), self.delivery),
-            None => Step::End(Ok(())),
+            Some(candidate) => ExchangeStep::Ask(ZkRequest::Delete(candidate.clone()), self.delivery),
+            None => ExchangeStep::End(Ok(())),
         }
     }
 }

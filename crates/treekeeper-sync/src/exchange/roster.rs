@@ -2,7 +2,7 @@
 //!
 //! An agent writes its own host's entry, and an operator any entry; neither holds the cluster lock.
 
-use super::client::{Client, Node, TRIES_MAX, contended, creation, refusal};
+use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::{create_directory, update_own};
 use super::{Kind, Mode, Multi, ZkReply, ZkRequest};
 use crate::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
@@ -46,7 +46,7 @@ pub async fn remember_host<C: Client>(
                         false
                     }
                     ZkReply::Refused(_, OpFault::NoNode) => return Ok(RosterUpdate::Nothing),
-                    heard => return Err(refusal(client, &ask, heard)),
+                    reply => return Err(refusal(client, &ask, reply)),
                 }
             }
         };
@@ -86,7 +86,7 @@ pub async fn forget_host<C: Client>(client: &C, host: &str) -> Result<bool, C::E
 
 /// Removes a host from the canaries of the last rollout; returns whether it was one.
 pub async fn leave_rollout<C: Client>(client: &C, host: &str) -> Result<bool, C::Error> {
-    let updated = update_own(client, ROLLOUT_PATH, async |old: Option<Node>| {
+    let updated = update_own(client, ROLLOUT_PATH, async |old: Option<ReadNode>| {
         let stored = Rollout::observed(old.as_ref().map(|node| &node.data[..]));
         let rollout = stored.partial().cloned().flatten();
         let Some(mut rollout) = rollout.filter(|it| it.canaries.iter().any(|name| name == host)) else {

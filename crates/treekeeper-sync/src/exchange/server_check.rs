@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::multi::Body;
 use super::prepare::absent_nodes;
-use super::{Delivery, Exchange, Fault, Multi, Step, ZkReply, ZkRequest};
+use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
 use crate::model::{DataVersion, ZnodePath};
 use crate::operation::{Absent, Commitment, Op, OpFault, ServerCheckAnswer};
 use crate::plan::Plan;
@@ -76,27 +76,27 @@ impl ServerCheck {
     }
 
     /// Finds which of the nodes that a first sync creates are missing, then checks the first transaction.
-    fn look(&mut self, now: Duration) -> Step<ServerCheckAnswer> {
+    fn look(&mut self, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
         match self.unlooked.last() {
-            Some(node) => Step::repeat(ZkRequest::Stat(node.path().clone())),
+            Some(node) => ExchangeStep::repeat(ZkRequest::Stat(node.path().clone())),
             None => self.ask_about(0, now),
         }
     }
 
     /// Sends a transaction for the first time.
-    fn ask_about(&mut self, transaction: usize, now: Duration) -> Step<ServerCheckAnswer> {
+    fn ask_about(&mut self, transaction: usize, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
         self.transaction = transaction;
         self.tries = 0;
         self.deadline = now + self.request_timeout;
         if transaction == self.transactions.len() {
-            return Step::End(Ok(ServerCheckAnswer::Accepted));
+            return ExchangeStep::End(Ok(ServerCheckAnswer::Accepted));
         }
         self.send()
     }
 
-    fn send(&mut self) -> Step<ServerCheckAnswer> {
+    fn send(&mut self) -> ExchangeStep<ServerCheckAnswer> {
         if self.tries == TRIES_MAX {
-            return Step::End(Err(Fault::Interrupted {
+            return ExchangeStep::End(Err(Fault::Interrupted {
                 action: "asking about the plan".to_owned(),
                 tries: TRIES_MAX,
             }));
@@ -110,7 +110,7 @@ impl ServerCheck {
         let cannot_hold = vec![Op::Check(self.never.clone(), DataVersion(0))];
         let body = self.transactions[self.transaction].clone();
         let multi = Multi::surrounded(before, body, cannot_hold);
-        Step::Ask(
+        ExchangeStep::Ask(
             ZkRequest::Write(multi),
             Delivery::Once {
                 deadline: self.deadline,
@@ -124,14 +124,14 @@ impl ServerCheck {
         operation: Option<usize>,
         cause: OpFault,
         now: Duration,
-    ) -> Step<ServerCheckAnswer> {
+    ) -> ExchangeStep<ServerCheckAnswer> {
         let before = if self.transaction == 0 {
             self.absent.len()
         } else {
             0
         };
         let planned = self.transactions[self.transaction].len();
-        Step::End(Ok(match operation {
+        ExchangeStep::End(Ok(match operation {
             Some(operation) if operation == before + planned => {
                 return self.ask_about(self.transaction + 1, now);
             }
@@ -150,8 +150,8 @@ impl ServerCheck {
 impl Exchange for ServerCheck {
     type Output = ServerCheckAnswer;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<ServerCheckAnswer> {
-        match heard {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
+        match reply {
             ZkReply::Nothing if self.tries > 0 => self.send(),
             ZkReply::Nothing => self.look(now),
             ZkReply::Stat(stat, _) => {
@@ -159,7 +159,7 @@ impl Exchange for ServerCheck {
                 self.absent.extend(node.filter(|_| stat.is_none()));
                 self.look(now)
             }
-            ZkReply::Applied(_) => Step::End(Err(Fault::ServerUntrustworthy)),
+            ZkReply::Applied(_) => ExchangeStep::End(Err(Fault::ServerUntrustworthy)),
             // Only a znode that exists has an ACL that can deny the read.
             ZkReply::Refused(_, OpFault::NoAuth) if !self.unlooked.is_empty() => {
                 self.unlooked.pop();
@@ -167,14 +167,14 @@ impl Exchange for ServerCheck {
             }
             ZkReply::Refused(_, cause) if !self.unlooked.is_empty() => {
                 let path = self.unlooked.last().map_or("/", |node| node.path().as_str());
-                Step::End(Err(Fault::refused("reading", path, cause)))
+                ExchangeStep::End(Err(Fault::refused("reading", path, cause)))
             }
             ZkReply::Refused(operation, cause) => self.refused(operation, cause, now),
-            ZkReply::Lost(_) => Step::Wait {
+            ZkReply::Lost(_) => ExchangeStep::Wait {
                 at_most: PAUSE,
                 watched: None,
             },
-            heard => Step::End(Err(Fault::unexpected("asking about", "the plan", &heard))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("asking about", "the plan", &reply))),
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::client::{Client, Node, TRIES_MAX, contended, creation, refusal};
+use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::create_directory;
 use super::{Found, Kind, Mode, Multi, ZkReply, ZkRequest, agent_locks};
 use crate::convergence::slot::{self, Held, Holder};
@@ -43,14 +43,13 @@ impl Slot {
     /// Takes one of `slots` slots below `directory`; `now_ms` is the time by the server's clock.
     pub async fn take<C: Client>(
         client: &C,
-        (directory, slots): (&ZnodePath, usize),
+        directory: &ZnodePath,
+        slots: usize,
         holder: &Holder,
         now_ms: i64,
     ) -> Result<Result<Slot, SlotsFull<C::Watch>>, C::Error> {
-        let (data, until) = (
-            holder.to_bytes(),
-            client.now() + Duration::from_secs(holder.seconds),
-        );
+        let data = holder.to_bytes();
+        let until = client.now() + Duration::from_secs(holder.seconds);
         let slot = |name, until| Slot {
             directory: directory.clone(),
             name,
@@ -69,7 +68,7 @@ impl Slot {
             held.retain(|slot| slot.name.parse::<usize>().is_ok_and(|name| name < slots));
             if let Some(over) = held.iter().find(|slot| slot.left(now_ms).is_none()) {
                 let over = slot(over.name.clone(), Duration::ZERO);
-                let is_over = |node: &Node| {
+                let is_over = |node: &ReadNode| {
                     slot::left(Holder::new(&node.data).seconds, node.stat.mtime_ms, now_ms).is_none()
                 };
                 if over.change(client, Some(&data), is_over).await? {
@@ -113,11 +112,12 @@ impl Slot {
         &self,
         client: &C,
         data: Option<&[u8]>,
-        is_over: impl Fn(&Node) -> bool,
+        is_over: impl Fn(&ReadNode) -> bool,
     ) -> Result<bool, C::Error> {
         let path = self.directory.join(&self.name);
         let may_expire = || client.now() + client.timeout() * TIMEOUTS_IN_FLIGHT_MAX >= self.until;
-        let (mut may_fence, mut replaces) = (true, false);
+        let mut may_fence = true;
+        let mut replaces = false;
         for _ in 0..TRIES_MAX {
             let is_fenced = may_fence && may_expire();
             let fence = if is_fenced {
@@ -125,7 +125,7 @@ impl Slot {
             } else {
                 None
             };
-            let is_meant = |node: &Node| {
+            let is_meant = |node: &ReadNode| {
                 Holder::new(&node.data).is(&self.holder.host, Some(&self.holder.at)) || is_over(node)
             };
             let Some(node) = client.get(path.as_str()).await?.filter(is_meant) else {
@@ -160,11 +160,11 @@ impl Slot {
                     (replaces, may_fence) = (true, true)
                 }
                 ZkReply::Lost(_) | ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
-                heard => {
+                reply => {
                     return Err(refusal(
                         client,
                         &ZkRequest::Set(path, Vec::new(), node.stat.data_version()),
-                        heard,
+                        reply,
                     ));
                 }
             }
@@ -179,7 +179,8 @@ pub async fn free_slots_of<C: Client>(client: &C, host: &str, at: Option<&str>) 
     for directory in of_locks.into_iter().chain([ZnodePath::fixed(SLOTS_PATH)]) {
         for Held { name, holder, .. } in read_slots(client, &directory).await? {
             if holder.is(host, at) {
-                let (directory, until) = (directory.clone(), Duration::ZERO);
+                let directory = directory.clone();
+                let until = Duration::ZERO;
                 Slot {
                     directory,
                     name,
@@ -201,7 +202,8 @@ async fn create<C: Client>(
     name: &str,
     data: &[u8],
 ) -> Result<bool, C::Error> {
-    let (path, open) = (directory.join(name), Kind::Open(Mode::Persistent));
+    let path = directory.join(name);
+    let open = Kind::Open(Mode::Persistent);
     let ask = creation(path.as_str(), data, open);
     match client.ask(&ask).await? {
         ZkReply::Created(_) => return Ok(true),
@@ -219,7 +221,7 @@ async fn create<C: Client>(
             }
         }
         ZkReply::Refused(_, OpFault::NoNode) => drop(client.create(directory.as_str(), b"", open).await?),
-        heard => return Err(refusal(client, &ask, heard)),
+        reply => return Err(refusal(client, &ask, reply)),
     }
     Ok(false)
 }

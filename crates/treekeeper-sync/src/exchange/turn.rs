@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Exchange, Fault, Found, Read, Step, ZkReply, ZkRequest, contender, unread_contender};
+use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest, contender, unread_contender};
 use crate::model::ZnodePath;
 use crate::model::lock_queue::Queue;
 use crate::operation::{LockHeld, OpFault};
@@ -55,48 +55,50 @@ impl Turn {
         before_ours.saturating_add(now.saturating_sub(joined))
     }
 
-    fn list(&mut self) -> Step<Option<LockHeld>> {
+    fn list(&mut self) -> ExchangeStep<Option<LockHeld>> {
         self.is_listing = true;
-        Step::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
+        ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
             self.queue.directory(),
         ))]))
     }
 
-    fn listed(&mut self, names: Vec<String>, now: Duration) -> Step<Option<LockHeld>> {
+    fn listed(&mut self, names: Vec<String>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         self.is_listing = false;
         let directory = self.queue.directory();
         let mut names = self.queue.sorted(names);
         let Some(place) = names.iter().position(|name| *name == self.ours) else {
-            return Step::End(Err(Fault::CandidateGone {
+            return ExchangeStep::End(Err(Fault::CandidateGone {
                 path: format!("{directory}/{}", self.ours),
             }));
         };
         let Some(before) = place.checked_sub(1) else {
-            return Step::End(Ok(None));
+            return ExchangeStep::End(Ok(None));
         };
         let left = self.deadline.saturating_sub(now);
         if left.is_zero() {
             let path = ZnodePath::fixed(directory).join(&names[0]);
             self.holder = Some(path.as_str().to_owned());
-            return Step::repeat(ZkRequest::Read(vec![Read::Data(path)]));
+            return ExchangeStep::repeat(ZkRequest::Read(vec![Read::Data(path)]));
         }
         // Watch the candidate right before ours: watching the first would wake all waiters at once.
-        Step::Wait {
+        ExchangeStep::Wait {
             at_most: left.min(POLL_INTERVAL),
             watched: Some(format!("{directory}/{}", names.swap_remove(before))),
         }
     }
 
-    fn held(&self, found: Option<Found>, now: Duration) -> Step<Option<LockHeld>> {
+    fn held(&self, found: Option<Found>, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         let path = self.holder.clone().unwrap_or_default();
         let holder = match found {
             Some(Found::Data(data, stat)) => Some(contender(self.queue, path, &data, &stat)),
             Some(Found::Absent) => None,
             Some(Found::Refused(OpFault::NoAuth)) => Some(unread_contender(self.queue, path, None)),
-            Some(Found::Refused(cause)) => return Step::End(Err(Fault::refused("reading", path, cause))),
-            other => return Step::End(Err(Fault::unexpected("reading", path, &other))),
+            Some(Found::Refused(cause)) => {
+                return ExchangeStep::End(Err(Fault::refused("reading", path, cause)));
+            }
+            other => return ExchangeStep::End(Err(Fault::unexpected("reading", path, &other))),
         };
-        Step::End(Ok(Some(LockHeld {
+        ExchangeStep::End(Ok(Some(LockHeld {
             held_for: holder
                 .as_ref()
                 .and_then(|holder| holder.stat.known().ok())
@@ -110,18 +112,20 @@ impl Turn {
 impl Exchange for Turn {
     type Output = Option<LockHeld>;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<Self::Output> {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
         let directory = self.queue.directory();
-        match heard {
+        match reply {
             ZkReply::Nothing => self.list(),
             ZkReply::Found(found) if self.is_listing => match found.into_iter().next() {
                 Some(Found::Children(names)) => self.listed(names, now),
-                Some(Found::Refused(cause)) => Step::End(Err(Fault::refused("listing", directory, cause))),
-                other => Step::End(Err(Fault::unexpected("listing", directory, &other))),
+                Some(Found::Refused(cause)) => {
+                    ExchangeStep::End(Err(Fault::refused("listing", directory, cause)))
+                }
+                other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
             },
             ZkReply::Found(found) => self.held(found.into_iter().next(), now),
             ZkReply::Refused(_, cause) if !self.is_listing => self.held(Some(Found::Refused(cause)), now),
-            heard => Step::End(Err(Fault::unexpected("waiting in", directory, &heard))),
+            reply => ExchangeStep::End(Err(Fault::unexpected("waiting in", directory, &reply))),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Delivery, Exchange, Fault, Multi, Step, ZkReply, ZkRequest};
+use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
 use crate::intervention::Answer;
 use crate::operation::Op;
 
@@ -23,17 +23,17 @@ impl WriteOnce {
 impl Exchange for WriteOnce {
     type Output = Answer;
 
-    fn next(&mut self, heard: ZkReply, now: Duration) -> Step<Answer> {
-        Step::End(match heard {
+    fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Answer> {
+        ExchangeStep::End(match reply {
             ZkReply::Nothing => {
                 let deadline = now + self.request_timeout;
                 let ops = std::mem::take(&mut self.ops);
-                return Step::Ask(ZkRequest::Write(Multi::of_ops(ops)), Delivery::Once { deadline });
+                return ExchangeStep::Ask(ZkRequest::Write(Multi::of_ops(ops)), Delivery::Once { deadline });
             }
             ZkReply::Applied(_) => Ok(Answer::Written),
             ZkReply::Refused(_, cause) => Ok(Answer::Refused(cause)),
             ZkReply::Lost(_) => Ok(Answer::Lost),
-            heard => Err(Fault::unexpected("writing", "/hosts", &heard)),
+            reply => Err(Fault::unexpected("writing", "/hosts", &reply)),
         })
     }
 }

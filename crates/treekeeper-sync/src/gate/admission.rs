@@ -56,7 +56,8 @@ impl Admission {
         intent: Intent,
         digest: impl Fn() -> Option<String>,
     ) -> Option<Withheld> {
-        let (commit, current) = (&target.revision, reading.current());
+        let commit = &target.revision;
+        let current = reading.current();
         let refused = |why: &str| Withheld {
             commit: commit.clone(),
             why: why.to_owned(),

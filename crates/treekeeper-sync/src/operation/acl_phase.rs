@@ -30,7 +30,8 @@ pub(super) struct Steps {
 impl Steps {
     /// Returns the batches of a plan between its two rounds of calls; the first step has the index `first`.
     pub fn of(plan: &Plan, mut batches: Vec<Range<usize>>, first: usize) -> Steps {
-        let (mut changes, mut calls) = (Vec::new(), BTreeMap::new());
+        let mut changes = Vec::new();
+        let mut calls = BTreeMap::new();
         for round in plan.acls.calls() {
             for group in round.chunks(ACL_GROUP_MAX) {
                 calls.insert(first + changes.len(), group.to_vec());

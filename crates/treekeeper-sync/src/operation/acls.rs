@@ -124,7 +124,9 @@ impl Operation {
             .filter(|path| !others.contains(path));
         let paths = unknown.chain(&others).cloned().collect();
         let look = &mut self.acls;
-        (look.targets, look.found, look.others) = (targets, found, others.into_iter().collect());
+        look.targets = targets;
+        look.found = found;
+        look.others = others.into_iter().collect();
         look.waiting = Some((plan, live));
         self.ask(OperationStep::ReadingAcls, Request::ReadAcls(paths))
     }
@@ -160,7 +162,8 @@ impl Operation {
             }
             () => self.acls.faults.push(AclFault::DropsIdentities(dropped)),
         }
-        (self.acls.session, self.acls.own) = (session, own);
+        self.acls.session = session;
+        self.acls.own = own;
     }
 
     /// Returns the secret znodes that a previewed plan overwrites, each of which the real operation would guard.
@@ -305,10 +308,8 @@ impl Operation {
         let Some((mut plan, live)) = self.acls.waiting.take() else {
             unreachable!("ACLs are read for a plan")
         };
-        let (targets, paths) = (
-            std::mem::take(&mut self.acls.targets),
-            std::mem::take(&mut self.acls.others),
-        );
+        let targets = std::mem::take(&mut self.acls.targets);
+        let paths = std::mem::take(&mut self.acls.others);
         let of_others = read.split_off(read.len() - paths.len());
         let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
         let found = self.complete(&targets, read, &others);
@@ -353,7 +354,7 @@ impl Operation {
             memory.acls.forget(acls.changes.iter().map(|change| &change.path));
         }
         plan.acls = acls;
-        self.open_parents(&mut plan, (&self.acls.session, &self.acls.own), &others);
+        self.open_parents(&mut plan, &self.acls.session, &self.acls.own, &others);
         self.judge_plan(plan, &live)
     }
 
@@ -364,7 +365,8 @@ impl Operation {
         read: Vec<FoundAcl>,
         others: &BTreeMap<ZnodePath, FoundAcl>,
     ) -> Vec<FoundAcl> {
-        let (mut read, state) = (read.into_iter(), self.cluster.state.version());
+        let mut read = read.into_iter();
+        let state = self.cluster.state.version();
         let known = std::mem::take(&mut self.acls.found);
         let mut memory = self.memory.as_mut().map(|memory| &mut memory.acls);
         let found = targets.iter().zip(known).map(|(target, known)| {

@@ -51,7 +51,8 @@ impl Operation {
 
     /// Sends the plan with its backup, or first the backup alone if they do not fit into one transaction.
     pub(super) fn send_plan(&mut self) -> Request {
-        let (plan, now) = (self.plan.clone().unwrap_or_default(), self.clock.now);
+        let plan = self.plan.clone().unwrap_or_default();
+        let now = self.clock.now;
         let with_backup = (!self.backup.ops.is_empty() && self.is_backup_small())
             .then(|| self.assemble(&plan, &self.backup.ops, now).ok())
             .flatten()

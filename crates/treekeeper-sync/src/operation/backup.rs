@@ -56,7 +56,8 @@ impl Operation {
         }
         if !self.keeping.has_overwritten {
             // The data saved for an earlier plan may differ from the data that this plan overwrites.
-            (self.backup.saved, self.backup.parts) = (BTreeSet::new(), 0);
+            self.backup.saved = BTreeSet::new();
+            self.backup.parts = 0;
         }
         if self.backup.saved.is_empty() {
             // A syncer with another lock style may have taken the number since the last plan.
@@ -68,7 +69,8 @@ impl Operation {
         let earlier = &self.earlier_trees();
         let commits = self.files.desired.as_ref().map(|new| DriftCheck { new, earlier });
         let overwritten = plan.changes[plan.counts().create..].iter().filter_map(|change| {
-            let (path, data) = (change.path(), plan::overwritten(change, live)?);
+            let path = change.path();
+            let data = plan::overwritten(change, live)?;
             if commits.is_some_and(|commits| commits.have(path, data)) {
                 return None;
             }
@@ -122,7 +124,8 @@ impl Operation {
 
     /// Returns why the current plan cannot be backed up, as far as that is known without asking the servers.
     pub(super) fn unsaved(&self) -> Option<Unsaved> {
-        let (rules, wanted) = (self.context.backup, &self.backup.wanted);
+        let rules = self.context.backup;
+        let wanted = &self.backup.wanted;
         let bytes = wanted
             .iter()
             .map(|(it, ..)| it.data.len() + it.path.as_str().len());
@@ -140,7 +143,8 @@ impl Operation {
     /// Records the expected backup in the receipt, and returns a blocker if the lack of one forbids the plan.
     pub(super) fn backup_blocker(&mut self) -> Option<Blocker> {
         let wanted = self.backup.wanted.iter().map(|(it, _, mzxid)| (&it.path, *mzxid));
-        let (znodes, unsaved) = (count(wanted), self.unsaved());
+        let znodes = count(wanted);
+        let unsaved = self.unsaved();
         let saved = count(self.backup.saved.iter().map(|(path, mzxid)| (path, *mzxid)));
         let (lost, why_lost) = self.backup.lost.clone().unzip();
         let lost = lost.unwrap_or(0);
@@ -246,7 +250,8 @@ impl Operation {
 
     /// Returns whether the backup is small enough to share a transaction with the plan.
     pub(super) fn is_backup_small(&self) -> bool {
-        let (limits, ops) = (&self.context.batch_limits, &self.backup.ops);
+        let limits = &self.context.batch_limits;
+        let ops = &self.backup.ops;
         let bytes: usize = ops.iter().map(|op| self.bytes_on_wire(op)).sum();
         bytes <= limits.batch_bytes_max && ops.len() <= limits.batch_operations_max / 2
     }
@@ -272,11 +277,12 @@ impl Operation {
     }
 
     /// Sends writes of our own znodes, in order, in fenced transactions the size of batches.
-    pub(super) fn send_own(&mut self, stage: OperationStep, ops: Vec<Op>) -> Request {
+    pub(super) fn send_own(&mut self, step: OperationStep, ops: Vec<Op>) -> Request {
         let limits = &self.context.batch_limits;
         let fence = super::commitment::fence(&self.candidates);
         let fence_bytes = WireSizes::REQUEST + fence.iter().map(|op| self.bytes_on_wire(op)).sum::<usize>();
-        let (mut transactions, mut bytes) = (Vec::<Transaction>::new(), 0);
+        let mut transactions = Vec::<Transaction>::new();
+        let mut bytes = 0;
         for op in ops {
             let size = self.bytes_on_wire(&op);
             bytes += size;
@@ -298,7 +304,7 @@ impl Operation {
         let commitment = Commitment::fenced(&self.candidates, &Arc::default(), transactions, 1);
         let commitment = Arc::new(commitment.with_acls(self.backup.acls.clone()));
         self.attempt.commitment = Some(Arc::clone(&commitment));
-        self.ask(stage, Request::Commit(commitment))
+        self.ask(step, Request::Commit(commitment))
     }
 
     /// Handles the result of writing the backup ahead, or of removing a backup that was rejected halfway.
@@ -313,7 +319,7 @@ impl Operation {
                 cause: OpFault::NoNode | OpFault::BadVersion,
                 ..
             } if operation < self.candidates.len() => self.lock_lost(),
-            _ if self.stage == OperationStep::Discarding => self.reread_under_lock(),
+            _ if self.step == OperationStep::Discarding => self.reread_under_lock(),
             CommitAnswer::Applied { .. } => {
                 self.note_reserved();
                 self.note_saved();

@@ -38,7 +38,7 @@ impl Operation {
             asked: options.policy.grants,
             options,
             context,
-            stage: OperationStep::Starting,
+            step: OperationStep::Starting,
             clock: Clock::default(),
             output: EventLog::default(),
             receipt: Receipt::default(),

@@ -214,7 +214,8 @@ fn is_in_order(changes: &[Change]) -> bool {
         Change::Delete { .. } => 2,
     };
     changes.windows(2).all(|pair| {
-        let (first, second) = (&pair[0], &pair[1]);
+        let first = &pair[0];
+        let second = &pair[1];
         let is_below =
             |one: &Change, other: &Change| one.path() != other.path() && one.path().is_within(other.path());
         match (first, second) {

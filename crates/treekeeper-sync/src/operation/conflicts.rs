@@ -92,7 +92,8 @@ impl Operation {
         let Some(live) = self.between.waiting.take() else {
             unreachable!("commits are listed only for a plan")
         };
-        (self.between.ends, self.between.commits) = (self.between_ends(), commits);
+        self.between.ends = self.between_ends();
+        self.between.commits = commits;
         self.observed(live)
     }
 

@@ -42,11 +42,13 @@ impl Operation {
         let (Goal::Sync, Some(desired)) = (&self.goal, &self.files.desired) else {
             return;
         };
-        let (options, mode) = (&self.options, self.on_drift());
+        let options = &self.options;
+        let mode = self.on_drift();
         if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
             return;
         }
-        let (desired, earlier) = (&self.planned_tree(desired), self.earlier_trees());
+        let desired = &self.planned_tree(desired);
+        let earlier = self.earlier_trees();
         if options.lacks_history && earlier.is_empty() && self.cluster.deployed().is_some() {
             return;
         }
@@ -93,7 +95,8 @@ impl Operation {
         if self.options.lacks_history {
             return;
         }
-        let (mode, held) = (self.on_drift(), &self.options.held);
+        let mode = self.on_drift();
+        let held = &self.options.held;
         let Some(deployed) = self.cluster.deployed() else {
             return;
         };
@@ -143,7 +146,8 @@ impl Operation {
         if self.options.mode == Mode::Plan && self.is_already_deployed() {
             return None;
         }
-        let (new, earlier) = (&self.planned_tree(new), &self.earlier_trees());
+        let new = &self.planned_tree(new);
+        let earlier = &self.earlier_trees();
         let commits = DriftCheck { new, earlier };
         let changes = plan.for_reading().map(|(_, change)| change);
         let drifted = changes.filter(|change| commits.is_drift(change, live) && !self.may_overwrite(change));

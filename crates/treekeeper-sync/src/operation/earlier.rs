@@ -169,7 +169,8 @@ impl Operation {
 
     /// Returns the commits that were rolled back to the target, including the commit that this sync rolls back.
     fn left_commits(&self) -> Vec<Revision> {
-        let (target, deployed) = (&self.target().revision, self.cluster.deployed());
+        let target = &self.target().revision;
+        let deployed = self.cluster.deployed();
         let goes_back = self.options.policy.intent == Intent::Rollback;
         let left = self.cluster.state.state().and_then(|state| state.left.as_ref());
         let left =

@@ -43,7 +43,8 @@ impl Operation {
 
     /// Returns why a plan is refused that puts ciphertext in the place of decrypted data, or deletes those for it.
     pub(super) fn replaces_decrypted(&self, plan: &Plan) -> Option<Failure> {
-        let (desired, decrypted) = (self.files.desired.as_ref()?, self.cluster.state.decrypted());
+        let desired = self.files.desired.as_ref()?;
+        let decrypted = self.cluster.state.decrypted();
         if decrypted.is_empty() {
             return None;
         }

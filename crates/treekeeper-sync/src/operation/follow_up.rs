@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Goal, Hook, Op, Operation};
 use crate::model::ZnodePath;
-use crate::model::follow_up::{OWED_PREFIX, Owed, Step};
+use crate::model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
 use crate::model::history::Kind;
 use crate::plan::Plan;
 
@@ -31,23 +31,24 @@ impl Operation {
 
     /// Returns the write that records the steps which a plan owes. `place` tells two records of one plan apart.
     pub(super) fn owing(&self, plan: &Plan, place: &str) -> Option<Op> {
-        let mut steps: Vec<Step> = self
+        let mut steps: Vec<FollowUpStep> = self
             .configsets
             .effect
             .owed
             .iter()
             .cloned()
-            .map(Step::Reload)
+            .map(FollowUpStep::Reload)
             .collect();
         for hook in &self.context.follow_ups.hooks {
             let paths: BTreeSet<ZnodePath> = hook.written(plan).cloned().collect();
-            let step = (!paths.is_empty()).then(|| Step::hook(hook.globs(), paths));
+            let step = (!paths.is_empty()).then(|| FollowUpStep::hook(hook.globs(), paths));
             steps.extend(step.filter(|step| !steps.contains(step)));
         }
         if steps.is_empty() || plan.changes.is_empty() || !self.is_followed_up() {
             return None;
         }
-        let (sync_id, kind) = (&self.context.sync_id, self.kind());
+        let sync_id = &self.context.sync_id;
+        let kind = self.kind();
         let owed = Owed {
             sync_ids: vec![sync_id.clone()],
             kind,

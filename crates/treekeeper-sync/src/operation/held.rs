@@ -64,7 +64,8 @@ fn write_holder(formatter: &mut fmt::Formatter<'_>, holder: &Contender, held_for
         let by = printable(&syncer.by);
         return write!(formatter, "{by} (pid {}) for {}", syncer.pid, Span(held_for));
     }
-    let (path, data) = (printable(&holder.path), quoted(&holder.data));
+    let path = printable(&holder.path);
+    let data = quoted(&holder.data);
     match holder.session() {
         Some(session) => write!(
             formatter,

@@ -141,7 +141,8 @@ impl Operation {
     }
 
     fn entry(&self, plan: &Plan, now: Timestamp) -> Entry {
-        let (here, before) = (plan.counts(), self.attempt.landed);
+        let here = plan.counts();
+        let before = self.attempt.landed;
         let from = if self.cluster.state.is_applying() {
             self.cluster.state.state().and_then(ClusterState::version_before)
         } else {

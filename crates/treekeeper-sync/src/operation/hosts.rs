@@ -21,7 +21,8 @@ impl Operation {
 
     /// Runs the gates that need no tree.
     pub(super) fn judge(&self) -> Vec<Blocker> {
-        let (policy, rules) = (&self.options.policy, &self.context.hosts);
+        let policy = &self.options.policy;
+        let rules = &self.context.hosts;
         let mut blockers = gate::blockers(&self.cluster, self.target(), policy, rules, self.clock.now);
         let digest = || {
             let digest = self

@@ -197,7 +197,7 @@ impl Operation {
 
     /// Handles a failure of the shell, whose meaning depends on the pending request.
     pub(super) fn failed(&mut self, failure: Failure) -> Request {
-        match self.stage {
+        match self.step {
             OperationStep::AwaitingBarrier
             | OperationStep::Committing
             | OperationStep::BackingUp

@@ -320,7 +320,7 @@ pub struct Operation {
     /// The grants given to this run, which hold for any commit. The options may hold more grants, which an earlier run
     /// stored in the cluster for one commit.
     asked: SyncGrants,
-    stage: OperationStep,
+    step: OperationStep,
     clock: Clock,
     output: EventLog,
     receipt: Receipt,
@@ -361,7 +361,7 @@ impl Operation {
     /// After `Request::Done` it must not be called again.
     pub fn next(&mut self, answer: Answer, now: Timestamp) -> Request {
         self.clock.now = now;
-        match (self.stage, answer) {
+        match (self.step, answer) {
             (OperationStep::ReadingEarlier, Answer::Failed(failure)) => self.earlier_failed(failure),
             (_, Answer::Failed(failure)) => self.failed(failure),
             (OperationStep::Starting, _) => {
@@ -428,7 +428,7 @@ impl Operation {
             }
             (OperationStep::Reopening, Answer::Cluster(cluster)) => self.reopened(cluster),
             (OperationStep::Releasing, Answer::Done) => self.finish(),
-            (stage, answer) => unreachable!("the shell answered {stage:?} with {answer:?}"),
+            (step, answer) => unreachable!("the shell answered {step:?} with {answer:?}"),
         }
     }
 
@@ -445,15 +445,17 @@ impl Operation {
                 unread,
                 validated,
             } => {
-                (self.files.protect, self.files.unread, self.files.validated) = (protect, unread, validated);
+                self.files.protect = protect;
+                self.files.unread = unread;
+                self.files.validated = validated;
                 self.files_read(names, *desired)
             }
             _ => unreachable!("only these two hold files"),
         }
     }
 
-    fn ask(&mut self, stage: OperationStep, request: Request) -> Request {
-        self.stage = stage;
+    fn ask(&mut self, step: OperationStep, request: Request) -> Request {
+        self.step = step;
         request
     }
 

@@ -33,7 +33,8 @@ impl Operation {
             return;
         }
         let desired = self.with_left_ownership(desired);
-        let (compared, deployed) = (self.comparable(&desired), self.deployed_tree());
+        let compared = self.comparable(&desired);
+        let deployed = self.deployed_tree();
         let warning = |(id, rule): (NodeId, &OwnershipRule)| {
             let path = desired.tree.path(id);
             let before = deployed.and_then(|it| Some(&it.tree.content(it.tree.find(&path)?).data));

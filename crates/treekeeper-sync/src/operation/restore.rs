@@ -62,7 +62,8 @@ impl Operation {
     pub(super) fn open_parents(
         &self,
         plan: &mut Plan,
-        (session, own): (&[Identity], &[Identity]),
+        session: &[Identity],
+        own: &[Identity],
         found: &BTreeMap<ZnodePath, FoundAcl>,
     ) {
         let interim = |acl: &Acl| {
@@ -73,7 +74,8 @@ impl Operation {
         // An ACL that seems to give us nothing names us in a way that we cannot recognize.
         let is_closed = |acl: &Acl| acl.granted_to(session) & (READ | CREATE) == READ;
         for original in self.closed_parents() {
-            let (path, acl) = (original.path.clone(), original.acl.restorable(!own.is_empty()));
+            let path = original.path.clone();
+            let acl = original.acl.restorable(!own.is_empty());
             let version = match found.get(&path) {
                 _ if !is_closed(&acl) || (original.acl.is_masked() && !own.is_empty()) => continue,
                 Some(FoundAcl::Absent) => 0,
@@ -81,7 +83,8 @@ impl Operation {
                 Some(FoundAcl::Present(live)) if live.acl.is_same_as(&interim(&acl)) => live.version,
                 _ => continue,
             };
-            let (interim, acl) = (interim(&acl), Arc::new(acl));
+            let interim = interim(&acl);
+            let acl = Arc::new(acl);
             let call = SetAcl { path, acl, version };
             plan.acls.closings.push(DeferredAcl { interim, call });
         }
@@ -164,7 +167,9 @@ pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
     let originals = with_data.iter().chain(absent);
     let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
     let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
-    let (mut plan, mut sets, mut parents) = (Plan::default(), Vec::new(), BTreeMap::new());
+    let mut plan = Plan::default();
+    let mut sets = Vec::new();
+    let mut parents = BTreeMap::new();
     for path in with_ancestors(&with_data) {
         let data = saved.get(&path).map(|data| SharedBytes::clone(data));
         match (found(&path), data) {

@@ -94,7 +94,8 @@ pub struct Backup {
 impl Backup {
     /// Returns the warning about znodes that are not saved.
     pub fn warning(&self) -> Option<String> {
-        let (count, reason) = (self.not_saved, self.reason.as_ref()?);
+        let count = self.not_saved;
+        let reason = self.reason.as_ref()?;
         let plural = if count == 1 { "" } else { "s" };
         Some(format!(
             "no backup of {count} overwritten znode{plural}: {reason}"

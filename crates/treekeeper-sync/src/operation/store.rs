@@ -46,7 +46,8 @@ impl Operation {
     /// Builds the writes of the backup from the store's contents and the ACLs of the originals.
     pub(super) fn store_read(&mut self, store: Result<Store, String>) -> Request {
         let planned = std::mem::take(&mut self.keeping.evictions);
-        (self.keeping.is_pending, self.keeping.is_whole) = (false, false);
+        self.keeping.is_pending = false;
+        self.keeping.is_whole = false;
         let mut store = match store {
             Ok(store) => store,
             Err(why) => {
@@ -90,7 +91,8 @@ impl Operation {
         } else {
             Vec::new()
         };
-        let (bytes_max, kept) = (self.context.backup.bytes_max, self.restored().map(|it| it.number));
+        let bytes_max = self.context.backup.bytes_max;
+        let kept = self.restored().map(|it| it.number);
         match backup::evicted(&stored, &parts, bytes_max, &[Some(number), kept]) {
             _ if parts.is_empty() && first == 0 => {}
             Some(evictions) => self.keeping.evictions = evictions,
@@ -187,7 +189,8 @@ impl Operation {
 
     /// Records the effect of applied transactions on the store.
     pub(super) fn note_stored(&mut self, landed: &[ZnodePath]) {
-        let (counts, is_pending) = (self.attempt.landed, self.keeping.is_pending);
+        let counts = self.attempt.landed;
+        let is_pending = self.keeping.is_pending;
         let is_confirmed = self.confirmation().is_some_and(|op| landed.contains(op.path()));
         self.keeping.has_overwritten |= is_confirmed || (!is_pending && counts.set + counts.delete > 0);
         let landed: BTreeSet<&ZnodePath> = landed.iter().collect();
@@ -203,7 +206,7 @@ impl Operation {
     /// not skip it.
     pub fn is_cleaning_up(&self) -> bool {
         matches!(
-            self.stage,
+            self.step,
             OperationStep::ListingLeftovers | OperationStep::Sweeping
         )
     }

@@ -104,7 +104,8 @@ impl Operation {
         self.receipt.revision = Some(revision.clone());
         self.receipt.branch = branch.as_ref().map(|branch| branch.name.clone());
         // Digests computed earlier may belong to another commit.
-        (self.files.digest, self.files.reencrypts) = (None, None);
+        self.files.digest = None;
+        self.files.reencrypts = None;
         self.commit.target = Some(Target {
             revision: revision.clone(),
             repository,
@@ -393,7 +394,8 @@ impl Operation {
             let wait = self.context.lock_wait;
             self.clock.asked_for_lock = self.clock.now;
             // A sync that changes the lock style must also exclude clients that still use the previous style.
-            let (policy, state) = (&self.options.policy, self.cluster.state.state());
+            let policy = &self.options.policy;
+            let state = self.cluster.state.state();
             let changes = policy.grants.adopt && state.is_some_and(|state| state.lock != policy.lock);
             return self.ask(
                 OperationStep::Locking,

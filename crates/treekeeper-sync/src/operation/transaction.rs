@@ -70,7 +70,8 @@ impl Operation {
         if let Ok([changes]) = self.batches(plan, &head, &whole).as_deref()
             && !has_calls
         {
-            let (changes, tail) = (changes.clone(), whole);
+            let changes = changes.clone();
+            let tail = whole;
             return Ok(Commitment::fenced(
                 &self.candidates,
                 plan,
@@ -78,7 +79,8 @@ impl Operation {
                 1,
             ));
         }
-        let (start, around) = (self.owing(plan, "start"), Vec::from_iter(self.confirmation()));
+        let start = self.owing(plan, "start");
+        let around = Vec::from_iter(self.confirmation());
         let roomy = self.batches(plan, &head, &[&around[..], &tail].concat());
         // A znode that nearly fills a request leaves no room for the records.
         let is_crowded = roomy.is_err();
@@ -117,7 +119,9 @@ impl Operation {
             .with_code(Code::PLAN_STALE)
             .with_remedy(Retry::AtOnce));
         };
-        let (hosts, state, state_version) = (own.hosts, own.state, own.state_version);
+        let hosts = own.hosts;
+        let state = own.state;
+        let state_version = own.state_version;
         if self.only_notes() {
             return Ok(self.note(hosts, state, state_version));
         }
@@ -161,7 +165,7 @@ impl Operation {
         let (steps, stored) = self.steps_with_store(plan, self.batches(plan, &batch_head, &around)?, 1);
         let applying = self.applying_state(state, hosts, steps.changes.len(), now);
         let states = [applying, finished];
-        let mut transactions = self.marked(steps.changes, hosts, (state, state_version), states, tail);
+        let mut transactions = self.marked(steps.changes, hosts, state, state_version, states, tail);
         transactions[0].head.extend(owing);
         transactions[0].tail.extend(probe_ops(plan));
         stored
@@ -179,7 +183,8 @@ impl Operation {
         &self,
         batches: Vec<Range<usize>>,
         hosts: &HostsNode,
-        (read, state_version): (&ClusterState, DataVersion),
+        read: &ClusterState,
+        state_version: DataVersion,
         [mut applying, finished]: [ClusterState; 2],
         tail: Vec<Op>,
     ) -> Vec<Transaction> {

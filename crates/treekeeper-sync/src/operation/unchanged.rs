@@ -83,7 +83,7 @@ impl Operation {
     pub(super) fn settle_relation(
         &mut self,
         relation: Relation,
-        stage: OperationStep,
+        step: OperationStep,
     ) -> ControlFlow<Request, Relation> {
         let is_forward = matches!(relation, Relation::Same | Relation::Forward);
         if let Some(to_deployed) = self.commit.to_deployed.take() {
@@ -102,7 +102,7 @@ impl Operation {
             Some(deployed) => {
                 self.commit.to_deployed = Some(relation);
                 let target = self.target().revision.clone();
-                ControlFlow::Break(self.ask(stage, Request::Relate { deployed, target }))
+                ControlFlow::Break(self.ask(step, Request::Relate { deployed, target }))
             }
         }
     }

@@ -113,14 +113,16 @@ impl fmt::Display for OverBudget {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let exceeded = |(_, lost, all): &&(Box<str>, usize, usize)| !self.budget.covers(*lost, *all);
         let Some((root, lost, all)) = self.roots.iter().find(exceeded) else {
-            let (planned, limit) = (self.planned, self.budget.znodes_max);
+            let planned = self.planned;
+            let limit = self.budget.znodes_max;
             let plural = if planned == 1 { "" } else { "s" };
             return write!(
                 formatter,
                 "the plan deletes {planned} znode{plural}; the limit is {limit}"
             );
         };
-        let (root, percent) = (shown(root), percent(*lost, *all));
+        let root = shown(root);
+        let percent = percent(*lost, *all);
         match self.lost {
             LossKind::Znodes => write!(
                 formatter,

@@ -156,7 +156,7 @@ struct Differ<'a> {
 }
 
 /// The next step of the walk.
-enum Step {
+enum DiffStep {
     /// A node of both trees, and whether its data are the same bytes.
     Both {
         desired: NodeId,
@@ -183,11 +183,11 @@ impl Differ<'_> {
     }
 
     /// Compares subtrees, counting the losses of each separately.
-    fn compare_apart(&mut self, mut stack: Vec<Step>) {
+    fn compare_apart(&mut self, mut stack: Vec<DiffStep>) {
         while let Some(step) = stack.pop() {
             match step {
                 // The losses of a mount below this znode are counted separately.
-                Step::Both {
+                DiffStep::Both {
                     desired,
                     live,
                     reach,
@@ -203,8 +203,10 @@ impl Differ<'_> {
 
     /// Compares one subtree only, as the walk over the entire trees would.
     fn compare_at(&mut self, path: &ZnodePath) -> Option<()> {
-        let (mut desired, mut live) = (Some(self.desired.tree.root()), Some(self.live.root()));
-        let (mut reach, mut trims) = (None, false);
+        let mut desired = Some(self.desired.tree.root());
+        let mut live = Some(self.live.root());
+        let mut reach = None;
+        let mut trims = false;
         for name in path.names() {
             if let (Some(desired), Some(live)) = (desired, live) {
                 trims = self.trims(desired, live, reach);
@@ -214,24 +216,24 @@ impl Differ<'_> {
             reach = desired.map(|desired| self.reach(desired, reach)).or(reach);
         }
         let step = match (desired, live) {
-            (Some(desired), Some(live)) => Step::Both {
+            (Some(desired), Some(live)) => DiffStep::Both {
                 desired,
                 live,
                 reach: reach?,
                 is_same: self.is_same(desired, live),
             },
-            (Some(desired), None) => Step::Desired(desired),
-            (None, Some(live)) if trims => Step::Extra(live),
+            (Some(desired), None) => DiffStep::Desired(desired),
+            (None, Some(live)) if trims => DiffStep::Extra(live),
             (None, _) => return None,
         };
         self.count_losses(step);
         Some(())
     }
 
-    fn walk(&mut self, mut stack: Vec<Step>) {
+    fn walk(&mut self, mut stack: Vec<DiffStep>) {
         while let Some(step) = stack.pop() {
             match step {
-                Step::Both {
+                DiffStep::Both {
                     desired,
                     live,
                     reach,
@@ -240,11 +242,12 @@ impl Differ<'_> {
                     self.compare_data(desired, live, reach, is_same);
                     self.enter(desired, live, reach, &mut stack);
                 }
-                Step::Desired(id) => self.create(id, &mut stack),
-                Step::Extra(id) => self.delete(id),
-                Step::Leave(entered) => drop(self.leave(&entered)),
-                Step::Blocked { desired, ephemeral } => {
-                    let (path, ephemeral) = (self.desired_path(desired), self.live.path(ephemeral));
+                DiffStep::Desired(id) => self.create(id, &mut stack),
+                DiffStep::Extra(id) => self.delete(id),
+                DiffStep::Leave(entered) => drop(self.leave(&entered)),
+                DiffStep::Blocked { desired, ephemeral } => {
+                    let path = self.desired_path(desired);
+                    let ephemeral = self.live.path(ephemeral);
                     self.plan
                         .obstacles
                         .push(Obstacle::BelowEphemeral { path, ephemeral });
@@ -259,12 +262,13 @@ impl Differ<'_> {
         desired: NodeId,
         live: NodeId,
         above: Option<ManagedAs>,
-        stack: &mut Vec<Step>,
+        stack: &mut Vec<DiffStep>,
     ) {
         if self.live.content(live).is_unread() && self.is_owned_by_application(live) {
             return;
         }
-        let (wanted, found) = (self.desired.tree.children(desired), self.live.children(live));
+        let wanted = self.desired.tree.children(desired);
+        let found = self.live.children(live);
         let mut creates = false;
         let ephemeral = self.live.content(live).ephemeral_owner.is_some();
         let trims = self.trims(desired, live, above);
@@ -289,7 +293,7 @@ impl Differ<'_> {
                         continue;
                     }
                     let reach = self.reach(desired, above);
-                    stack.push(Step::Both {
+                    stack.push(DiffStep::Both {
                         desired,
                         live,
                         reach,
@@ -297,15 +301,15 @@ impl Differ<'_> {
                     });
                 }
                 (Some(desired), None) if self.is_ignored(desired) => {}
-                (Some(desired), None) if ephemeral => stack.push(Step::Blocked {
+                (Some(desired), None) if ephemeral => stack.push(DiffStep::Blocked {
                     desired,
                     ephemeral: live,
                 }),
                 (Some(desired), None) => {
                     creates |= !self.live_parents.contains(&desired);
-                    stack.push(Step::Desired(desired));
+                    stack.push(DiffStep::Desired(desired));
                 }
-                (None, Some(extra)) if trims => stack.push(Step::Extra(extra)),
+                (None, Some(extra)) if trims => stack.push(DiffStep::Extra(extra)),
                 (None, _) => {}
             }
         }
@@ -345,7 +349,8 @@ impl Differ<'_> {
             self.plan.unchanged += 1;
             return;
         }
-        let (new, old) = (&self.desired.tree.content(desired).data, self.live.content(live));
+        let new = &self.desired.tree.content(desired).data;
+        let old = self.live.content(live);
         if !is_same && old.is_unread() {
             self.plan.denied.push(self.live.path(live));
             return;
@@ -373,7 +378,7 @@ impl Differ<'_> {
         });
     }
 
-    fn create(&mut self, id: NodeId, stack: &mut Vec<Step>) {
+    fn create(&mut self, id: NodeId, stack: &mut Vec<DiffStep>) {
         if self.is_ignored(id) {
             return;
         }
@@ -386,7 +391,7 @@ impl Differ<'_> {
             path,
             data: self.desired.tree.content(id).data.clone(),
         });
-        stack.extend(self.desired.tree.children(id).rev().map(Step::Desired));
+        stack.extend(self.desired.tree.children(id).rev().map(DiffStep::Desired));
     }
 
     fn desired_path(&self, id: NodeId) -> ZnodePath {

@@ -131,7 +131,8 @@ pub fn rest_lines(plan: &Plan, options: &DisplayOptions<'_>) -> Vec<(Colour, Str
 }
 /// Returns a property as a plan shows it; `versions` are all properties of its znode, before and after.
 pub fn property_text(
-    (key, value): (&Text, &Value),
+    key: &Text,
+    value: &Value,
     versions: &[&[(Text, Value)]],
     options: &DisplayOptions<'_>,
 ) -> String {
@@ -166,10 +167,8 @@ pub fn conflict_texts(plan: &Plan) -> impl Iterator<Item = String> {
 
 /// Returns a message that names a protected znode and the reason for its protection.
 pub fn protected_text(protected: &Protected) -> String {
-    let (path, glob) = (
-        escaped(protected.path.as_str()),
-        escaped(protected.by.glob.as_str()),
-    );
+    let path = escaped(protected.path.as_str());
+    let glob = escaped(protected.by.glob.as_str());
     format!(
         "{path} cannot be deleted: it is protected by {glob} {}",
         protected.by.protected_by
@@ -326,11 +325,12 @@ impl<S: LineSink> Display<'_, S> {
     }
 
     /// Writes ACLs that differ, each with its removed and added entries.
-    fn acls(&mut self, changes: &[AclChange], (sign, words): (char, &str), shown_max: usize) -> fmt::Result {
+    fn acls(&mut self, changes: &[AclChange], sign: char, words: &str, shown_max: usize) -> fmt::Result {
         for change in changes.iter().take(shown_max) {
             let path = escaped(change.path.as_str());
             self.line(Colour::Yellow, &format!("{sign} {path} {words}"))?;
-            let (old, new) = (change.old.acl.labels(), change.new.labels());
+            let old = change.old.acl.labels();
+            let new = change.new.labels();
             for entry in old.iter().filter(|entry| !new.contains(entry)) {
                 self.line(Colour::Red, &format!("    - {entry}"))?;
             }
@@ -349,10 +349,11 @@ impl<S: LineSink> Display<'_, S> {
 
     /// Writes the ACL differences, the znodes that are kept, and the reasons why the plan cannot be applied.
     fn rest(&mut self, plan: &Plan, acls_max: usize) -> fmt::Result {
-        self.acls(&plan.acls.changes, ('~', "(ACL)"), acls_max)?;
+        self.acls(&plan.acls.changes, '~', "(ACL)", acls_max)?;
         self.acls(
             &plan.acls.reported,
-            ('?', "(ACL differs from its rule, not enforced)"),
+            '?',
+            "(ACL differs from its rule, not enforced)",
             acls_max,
         )?;
         for glob in &plan.uncompared {
@@ -375,7 +376,8 @@ impl<S: LineSink> Display<'_, S> {
             .iter()
             .filter(|it| it.stays != OrphanReason::Protected)
         {
-            let (path, znodes) = (escaped(orphan.path.as_str()), number(orphan.znodes, "znode"));
+            let path = escaped(orphan.path.as_str());
+            let znodes = number(orphan.znodes, "znode");
             let go_by = match orphan.stays.reason().unwrap_or(self.options.orphans_go_by) {
                 "" => String::new(),
                 words => format!(" ({words})"),

@@ -27,7 +27,8 @@ enum SpecifiedState<'a> {
 }
 
 fn specified_state<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> SpecifiedState<'a> {
-    let (data, share) = (data(tree, path), tree.ownership.share(path));
+    let data = data(tree, path);
+    let share = tree.ownership.share(path);
     match (data, share) {
         (None, Some(Share::MountIgnore))
             if kept_directory(tree, path)

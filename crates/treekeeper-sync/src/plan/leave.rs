@@ -126,7 +126,9 @@ mod tests {
     #[test]
     fn what_depends_on_a_change_that_is_left_out_is_left_out_too() {
         let path = ZnodePath::fixed;
-        let (data, version, czxid) = (SharedBytes::default(), DataVersion(0), Zxid(0));
+        let data = SharedBytes::default();
+        let version = DataVersion(0);
+        let czxid = Zxid(0);
         let create = |name| Change::Create {
             path: path(name),
             data: data.clone(),

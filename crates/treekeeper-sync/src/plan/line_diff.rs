@@ -92,12 +92,11 @@ impl MaskedText {
 
 /// Returns the lines that differ, and up to `context` equal lines around each change.
 pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context: usize) -> LineDiff {
-    let (old, new) = (&old.lines, &new.lines);
+    let old = &old.lines;
+    let new = &new.lines;
     let mut keys = HashMap::new();
-    let (old_keys, new_keys) = (
-        numbers(old, equality, &mut keys),
-        numbers(new, equality, &mut keys),
-    );
+    let old_keys = numbers(old, equality, &mut keys);
+    let new_keys = numbers(new, equality, &mut keys);
     let operations = align(&old_keys, &new_keys);
     let mut found = LineDiff::default();
     if equality == Equality::WithoutBlanks {
@@ -113,7 +112,8 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
         }
     }
     for operation in group_diff_ops(operations, context).into_iter().flatten() {
-        let (before, after) = (&old[operation.old_range()], &new[operation.new_range()]);
+        let before = &old[operation.old_range()];
+        let after = &new[operation.new_range()];
         if matches!(operation, DiffOp::Equal { .. }) {
             found
                 .lines
@@ -319,7 +319,8 @@ mod tests {
     #[test]
     fn blanks_and_line_ends_are_found_apart_from_words() {
         let masked = |text| MaskedText::new(text, Secrets::Shown);
-        let (old, new) = (masked("a:\n b: 1\n c: 1\n"), masked("a:\r\n   b: 1\r\n\tc: 2"));
+        let old = masked("a:\n b: 1\n c: 1\n");
+        let new = masked("a:\r\n   b: 1\r\n\tc: 2");
         let found = line_diff(&old, &new, Equality::WithoutBlanks, 0);
         assert_eq!((found.blanks, found.lines.len(), found.examples.len()), (1, 2, 2));
         assert_eq!(

@@ -49,7 +49,8 @@ impl OwnedDifferences {
 
 /// Returns the znodes of the files that are `create_only` or ignored, each with its rule, in the order of their paths.
 pub fn defined(desired: &DesiredTree) -> Vec<(NodeId, &OwnershipRule)> {
-    let (tree, mut found) = (&desired.tree, Vec::new());
+    let tree = &desired.tree;
+    let mut found = Vec::new();
     let mut open = vec![(tree.root(), desired.ownership.at(&ZnodePath::root()))];
     while let Some((id, lookup)) = open.pop() {
         let rule = lookup.rule().filter(|rule| rule.share >= Share::CreateOnly);
@@ -76,11 +77,13 @@ fn undefined(desired: &DesiredTree, live: &LiveTree, plan: &Plan, top: &ZnodePat
     let mut has_content = plan.changes.iter().any(|change| change.path().is_within(top));
     let mut deletions = Vec::new();
     for id in live.find(top).into_iter().flat_map(|top| live.walk_from(top)) {
-        let (path, node) = (live.path(id), live.content(id));
+        let path = live.path(id);
+        let node = live.content(id);
         let share = desired.ownership.share(&path);
         if matches!(share, None | Some(Share::CreateOnly)) && node.ephemeral_owner.is_none() {
             has_content |= share.is_some();
-            let (version, czxid) = (node.version, node.czxid);
+            let version = node.version;
+            let czxid = node.czxid;
             deletions.push(Change::Delete { path, version, czxid });
         }
     }

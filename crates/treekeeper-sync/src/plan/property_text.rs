@@ -100,7 +100,8 @@ impl PropertyView<'_> {
             return vec![head(self.property(key, value))];
         };
         let last = text.last().map_or(0, |(number, _)| *number);
-        let (width, plural) = (last.to_string().len(), if last == 1 { "" } else { "s" });
+        let width = last.to_string().len();
+        let plural = if last == 1 { "" } else { "s" };
         let mut lines = vec![head(format!("{}: {last} line{plural}", label_of(key, value)))];
         let shown = self.width.map_or(text.len(), |_| WHOLE_LINES_MAX);
         lines.extend(text.iter().take(shown).map(|(number, line)| {
@@ -121,7 +122,7 @@ impl PropertyView<'_> {
             {
                 self.compare_texts(RAW_LABEL, before, after, &mut lines);
             }
-            _ => self.compare(&escaped(&key.to_str_lossy()), key, (old, new), &mut lines),
+            _ => self.compare(&escaped(&key.to_str_lossy()), key, old, new, &mut lines),
         }
         match self.width {
             Some(_) if lines.len() > LINES_MAX => shortened(lines),
@@ -159,7 +160,7 @@ impl PropertyView<'_> {
         }
     }
 
-    fn compare(&self, label: &str, key: &Text, (old, new): (&Value, &Value), lines: &mut Vec<PropertyLine>) {
+    fn compare(&self, label: &str, key: &Text, old: &Value, new: &Value, lines: &mut Vec<PropertyLine>) {
         if self.secrets.mask(key, old) || self.secrets.mask(key, new) {
             return lines.push(PropertyLine::Changed(self.secret(label, key, old, new)));
         }
@@ -221,7 +222,8 @@ impl PropertyView<'_> {
         lines: &mut Vec<PropertyLine>,
     ) {
         let view = self.among(&[old, new]);
-        let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+        let mut old = old.iter().peekable();
+        let mut new = new.iter().peekable();
         loop {
             let order = match (old.peek(), new.peek()) {
                 (None, None) => return,
@@ -234,7 +236,7 @@ impl PropertyView<'_> {
             match (before, after) {
                 (Some((_, before)), Some((_, after))) if before == after => {}
                 (Some((key, before)), Some((_, after))) => {
-                    view.compare(&below(label, key), key, (before, after), lines);
+                    view.compare(&below(label, key), key, before, after, lines);
                 }
                 (Some((key, value)), None) => {
                     lines.push(PropertyLine::Removed(view.labelled(
@@ -281,7 +283,7 @@ impl PropertyView<'_> {
                     PropertyLine::Changed(self.secret(&item(to), key, &old[from], &new[to]))
                 }
                 ItemChange::Changed(from, to) => {
-                    self.compare(&item(to), key, (&old[from], &new[to]), lines);
+                    self.compare(&item(to), key, &old[from], &new[to], lines);
                     continue;
                 }
                 ItemChange::Moved(from, to) => {
@@ -326,7 +328,9 @@ impl PropertyView<'_> {
     /// In the notation of tree files, one character can change how all others are written, and the excerpt would show
     /// those characters instead of the change.
     fn long_texts(&self, key: &Text, old: &Value, new: &Value) -> Option<(String, String)> {
-        let (width, old_text, new_text) = (self.width?, text_of(old)?, text_of(new)?);
+        let width = self.width?;
+        let old_text = text_of(old)?;
+        let new_text = text_of(new)?;
         let is_long = |text: &str| text.len() > width && text.chars().count() > width;
         if old_text == new_text || !(is_long(old_text) || is_long(new_text)) {
             return None;
@@ -462,7 +466,8 @@ fn kind(value: &Value) -> &'static str {
 
 /// Describes how two long texts differ that are equivalent as JSON.
 fn same_json(old: &Value, new: &Value) -> Option<&'static str> {
-    let (old, new) = (text_of(old)?, text_of(new)?);
+    let old = text_of(old)?;
+    let new = text_of(new)?;
     if old == new || old.len().max(new.len()) <= PAIR_MAX {
         return None;
     }

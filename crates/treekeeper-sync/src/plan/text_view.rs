@@ -49,7 +49,8 @@ pub fn side_by_side(left: &[NumberedLine], right: &[NumberedLine]) -> Vec<Row> {
     let right_numbers = numbers(right, Equality::Exact, &mut known);
     let mut rows = Vec::new();
     for operation in align(&left_numbers, &right_numbers) {
-        let (left, right) = (&left[operation.old_range()], &right[operation.new_range()]);
+        let left = &left[operation.old_range()];
+        let right = &right[operation.new_range()];
         rows.extend((0..left.len().max(right.len())).map(|at| Row {
             left: left.get(at).cloned(),
             right: right.get(at).cloned(),

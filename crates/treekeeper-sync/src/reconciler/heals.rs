@@ -97,7 +97,8 @@ impl Heals {
         let known = healed.into_iter().filter_map(|(path, count, at)| {
             let age = Duration::try_from(clock.duration_since(at)).unwrap_or_default();
             (age < REMEMBERED && count > 0).then(|| {
-                let (last, found) = (now + REMEMBERED - age, None);
+                let last = now + REMEMBERED - age;
+                let found = None;
                 (path, ZnodeHeals { count, last, found })
             })
         });
@@ -193,7 +194,8 @@ impl Heals {
         for (path, found) in marks {
             let count = self.done.get(&path).map_or(0, |healed| healed.count) + 1;
             if count > 1 || self.done.len() < PATHS_MAX {
-                let (last, found) = (now + REMEMBERED, Some(found));
+                let last = now + REMEMBERED;
+                let found = Some(found);
                 self.done.insert(path, ZnodeHeals { count, last, found });
             }
         }
@@ -247,7 +249,8 @@ mod tests {
 
     #[test]
     fn the_next_leader_goes_on_counting() {
-        let (mut heals, found) = (Heals::default(), [("/a", "theirs"), ("/b", "x")]);
+        let mut heals = Heals::default();
+        let found = [("/a", "theirs"), ("/b", "x")];
         assert_eq!(turn(&mut heals, &found, 0), (2, 0, 0, None));
         assert_eq!(turn(&mut heals, &found[..1], 30), (1, 0, 0, None));
         let clock = |seconds: i64| Timestamp::from_second(1_000_000 + seconds).unwrap();
@@ -281,7 +284,8 @@ mod tests {
 
     #[test]
     fn a_change_that_comes_back_is_healed_three_times_an_hour() {
-        let (mut heals, found) = (Heals::default(), [("/a", "theirs")]);
+        let mut heals = Heals::default();
+        let found = [("/a", "theirs")];
         assert_eq!(turn(&mut heals, &found, 0), (1, 0, 0, None));
         assert_eq!(turn(&mut heals, &found, 1), (0, 1, 0, Some(30)));
         assert_eq!(turn(&mut heals, &found, 30), (1, 0, 0, None));
@@ -324,7 +328,8 @@ mod tests {
 
     #[test]
     fn a_person_lifts_what_is_contested_and_holds_what_is_not() {
-        let (mut heals, found) = (Heals::default(), [("/a/b", "theirs"), ("/c", "theirs")]);
+        let mut heals = Heals::default();
+        let found = [("/a/b", "theirs"), ("/c", "theirs")];
         for now in [0, 30, 330] {
             turn(&mut heals, &found, now);
         }

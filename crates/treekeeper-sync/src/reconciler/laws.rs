@@ -55,8 +55,8 @@ impl Trial {
     fn run(&mut self) {
         for _ in 0..STEPS {
             match self.daemon.next(self.now) {
-                Step::Begin(work) => self.work(work),
-                Step::Wait { until } => self.wait(until),
+                ReconcilerStep::Begin(work) => self.work(work),
+                ReconcilerStep::Wait { until } => self.wait(until),
             }
         }
     }
@@ -189,7 +189,8 @@ impl Trial {
             Event::Elected(role) => {
                 let is_leader = role == Role::Leader;
                 self.is_asked |= is_leader && !self.has_led;
-                (self.role, self.has_led) = (Some(role), is_leader);
+                self.role = Some(role);
+                self.has_led = is_leader;
             }
             Event::DeployedByOther => self.is_asked = true,
             Event::Disconnected => self.role = None,

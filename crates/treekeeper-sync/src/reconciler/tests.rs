@@ -9,7 +9,7 @@ const fn s(seconds: u64) -> Moment {
 /// Returns a leader with this schedule.
 fn leader(schedule: Schedule) -> Reconciler {
     let mut daemon = Reconciler::new(schedule, 1, s(0));
-    assert_eq!(daemon.next(s(0)), Step::Begin(Work::Join));
+    assert_eq!(daemon.next(s(0)), ReconcilerStep::Begin(Work::Join));
     daemon.handle_event(Event::Elected(Role::Leader), s(0));
     daemon.ended(Work::Join, Ending::Succeeded, s(0));
     daemon
@@ -18,7 +18,7 @@ fn leader(schedule: Schedule) -> Reconciler {
 /// Fails unless the daemon does these now, one after the other; all of them succeed.
 fn does(daemon: &mut Reconciler, works: &[Work], now: Moment) {
     for work in works {
-        assert_eq!(daemon.next(now), Step::Begin(*work));
+        assert_eq!(daemon.next(now), ReconcilerStep::Begin(*work));
         daemon.ended(*work, Ending::Succeeded, now);
     }
 }
@@ -29,11 +29,11 @@ fn played(schedule: Schedule, hooks: &[Moment], end: Moment, ending: Ending) -> 
     let (mut hooks, mut begun) = (hooks.iter().copied().peekable(), Vec::new());
     while now < end {
         match daemon.next(now) {
-            Step::Begin(work) => {
+            ReconcilerStep::Begin(work) => {
                 begun.push((now, work));
                 daemon.ended(work, ending, now);
             }
-            Step::Wait { until } => {
+            ReconcilerStep::Wait { until } => {
                 assert!(until > now && until < now + RETRY_MAX.max(schedule.rescan * 2));
                 now = until;
                 if let Some(at) = hooks.next_if(|at| *at <= until) {
@@ -78,10 +78,10 @@ fn a_steady_stream_of_hooks_neither_starves_looks_nor_floods() {
 #[test]
 fn a_hook_while_work_runs_makes_one_more_look() {
     let mut daemon = leader(Schedule::default());
-    assert_eq!(daemon.next(s(0)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(0)), ReconcilerStep::Begin(Work::Deploy));
     daemon.handle_event(Event::Hook, s(3));
     daemon.ended(Work::Deploy, Ending::Succeeded, s(9));
-    assert_eq!(daemon.next(s(9)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(9)), ReconcilerStep::Begin(Work::Deploy));
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn looks_that_never_cease_leave_room_for_a_comparison() {
     let mut daemon = leader(Schedule::default());
     let works = (0..30).map(|turn| {
         daemon.handle_event(Event::Hook, s(turn * 5));
-        let Step::Begin(work) = daemon.next(s(turn * 5)) else {
+        let ReconcilerStep::Begin(work) = daemon.next(s(turn * 5)) else {
             panic!("a hook is due")
         };
         daemon.ended(work, Ending::Succeeded, s(turn * 5 + 4));
@@ -133,10 +133,13 @@ fn what_others_write_is_looked_at_soon_and_not_all_the_time() {
     does(&mut daemon, &[Work::Deploy, Work::Compare], s(0));
     let at = |milliseconds| Duration::from_millis(milliseconds);
     daemon.handle_event(Event::Written, at(5_000));
-    assert_eq!(daemon.next(at(5_000)), Step::Begin(Work::CheckChangedZnodes));
+    assert_eq!(
+        daemon.next(at(5_000)),
+        ReconcilerStep::Begin(Work::CheckChangedZnodes)
+    );
     daemon.handle_event(Event::Written, at(5_010));
     daemon.ended(Work::CheckChangedZnodes, Ending::Succeeded, at(5_020));
-    assert_eq!(daemon.next(at(5_020)), Step::Wait { until: at(6_000) });
+    assert_eq!(daemon.next(at(5_020)), ReconcilerStep::Wait { until: at(6_000) });
 }
 
 #[test]
@@ -144,13 +147,13 @@ fn hosts_that_report_end_a_pause_and_nothing_else() {
     let mut daemon = leader(Schedule::default());
     does(&mut daemon, &[Work::Deploy, Work::Compare], s(1));
     daemon.handle_event(Event::HostsReported, s(2));
-    assert!(matches!(daemon.next(s(2)), Step::Wait { .. }));
+    assert!(matches!(daemon.next(s(2)), ReconcilerStep::Wait { .. }));
     for _ in 0..5 {
         daemon.ended(Work::Deploy, Ending::Blocked, s(3));
     }
-    assert!(matches!(daemon.next(s(4)), Step::Wait { .. }));
+    assert!(matches!(daemon.next(s(4)), ReconcilerStep::Wait { .. }));
     daemon.handle_event(Event::HostsReported, s(4));
-    assert_eq!(daemon.next(s(4)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(4)), ReconcilerStep::Begin(Work::Deploy));
 }
 
 #[test]
@@ -170,9 +173,9 @@ fn without_a_session_nothing_is_done_but_to_open_one() {
     daemon.handle_event(Event::Hook, s(100));
     let mut now = s(100);
     for _ in 0..20 {
-        assert_eq!(daemon.next(now), Step::Begin(Work::Join));
+        assert_eq!(daemon.next(now), ReconcilerStep::Begin(Work::Join));
         daemon.ended(Work::Join, Ending::Failed, now);
-        let Step::Wait { until } = daemon.next(now) else {
+        let ReconcilerStep::Wait { until } = daemon.next(now) else {
             panic!("it waits before it tries again")
         };
         assert!(until <= now + JOIN_MAX);
@@ -180,7 +183,7 @@ fn without_a_session_nothing_is_done_but_to_open_one() {
     }
     daemon.handle_event(Event::Elected(Role::Leader), now);
     daemon.ended(Work::Join, Ending::Succeeded, now);
-    assert_eq!(daemon.next(now), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(now), ReconcilerStep::Begin(Work::Deploy));
 }
 
 #[test]
@@ -195,9 +198,9 @@ fn a_standby_plans_and_passes_hooks_on_until_it_leads() {
     daemon.handle_event(Event::Hook, s(5));
     daemon.handle_event(Event::ActionsQueued(1), s(5));
     does(&mut daemon, &[Work::Forward, Work::Plan], s(5));
-    assert!(matches!(daemon.next(s(5)), Step::Wait { .. }));
+    assert!(matches!(daemon.next(s(5)), ReconcilerStep::Wait { .. }));
     daemon.handle_event(Event::CoordinationChanged, s(6));
-    assert_eq!(daemon.next(s(6)), Step::Begin(Work::CheckChangedZnodes));
+    assert_eq!(daemon.next(s(6)), ReconcilerStep::Begin(Work::CheckChangedZnodes));
     daemon.handle_event(Event::Elected(Role::Leader), s(6));
     daemon.ended(Work::CheckChangedZnodes, Ending::Succeeded, s(6));
     does(&mut daemon, &[Work::RunAction, Work::Deploy, Work::Heal], s(6));
@@ -217,12 +220,12 @@ fn what_is_held_waits_and_is_due_at_the_end() {
     };
     daemon.handle_event(Event::Held(holds), s(0));
     does(&mut daemon, &[Work::Plan, Work::Compare], s(0));
-    assert_eq!(daemon.next(s(1)), Step::Wait { until: s(30) });
-    assert_eq!(daemon.next(s(30)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(1)), ReconcilerStep::Wait { until: s(30) });
+    assert_eq!(daemon.next(s(30)), ReconcilerStep::Begin(Work::Deploy));
     daemon.ended(Work::Deploy, Ending::Succeeded, s(30));
-    assert_eq!(daemon.next(s(31)), Step::Wait { until: s(40) });
+    assert_eq!(daemon.next(s(31)), ReconcilerStep::Wait { until: s(40) });
     daemon.handle_event(Event::Held(Holds::default()), s(32));
-    assert_eq!(daemon.next(s(32)), Step::Begin(Work::Heal));
+    assert_eq!(daemon.next(s(32)), ReconcilerStep::Begin(Work::Heal));
 }
 
 #[test]
@@ -270,20 +273,20 @@ fn hosts_that_a_person_holds_are_not_released_by_a_daemon() {
     );
     does(&mut daemon, &[Work::Plan, Work::Compare], s(0));
     daemon.handle_event(Event::Held(Holds::default()), s(1));
-    assert_eq!(daemon.next(s(1)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(1)), ReconcilerStep::Begin(Work::Deploy));
 }
 
 #[test]
 fn what_happens_while_work_runs_is_due_after_it() {
     let mut daemon = leader(Schedule::default());
     daemon.handle_event(Event::Elected(Role::Standby), s(0));
-    assert_eq!(daemon.next(s(0)), Step::Begin(Work::Plan));
+    assert_eq!(daemon.next(s(0)), ReconcilerStep::Begin(Work::Plan));
     daemon.handle_event(Event::Elected(Role::Leader), s(1));
     daemon.ended(Work::Plan, Ending::Succeeded, s(2));
-    assert_eq!(daemon.next(s(2)), Step::Begin(Work::Deploy));
+    assert_eq!(daemon.next(s(2)), ReconcilerStep::Begin(Work::Deploy));
     daemon.ended(Work::Deploy, Ending::Succeeded, s(2));
-    assert_eq!(daemon.next(s(2)), Step::Begin(Work::Compare));
+    assert_eq!(daemon.next(s(2)), ReconcilerStep::Begin(Work::Compare));
     daemon.handle_event(Event::CompareBy(s(30)), s(2));
     daemon.ended(Work::Compare, Ending::Succeeded, s(3));
-    assert_eq!(daemon.next(s(3)), Step::Wait { until: s(30) });
+    assert_eq!(daemon.next(s(3)), ReconcilerStep::Wait { until: s(30) });
 }

@@ -163,7 +163,8 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         }
     }
     if *top.get("state")? != Value::Null {
-        let (state, roots) = (json(top.get("state")?), json(top.get("roots")?));
+        let state = json(top.get("state")?);
+        let roots = json(top.get("roots")?);
         // A snapshot is never the base of a write, so the versions of treekeeper's own nodes don't matter.
         let state = StateReading::new(&state, DataVersion(0), Zxid(0));
         reading.state = state.with_roots(Some((&roots, DataVersion(0))));

@@ -283,7 +283,7 @@ async fn reload_collection<N: Nodes>(
         match solr.get(node, COLLECTIONS, &submission, REQUEST_MAX).await {
             Ok(response) => {
                 response.body().map_err(|why| format!("{node} {why}"))?;
-                return await_request(solr, nodes, (&collection.name, &id), began).await;
+                return await_request(solr, nodes, &collection.name, &id, began).await;
             }
             Err(unanswered) => last_error = unanswered.into(),
         }
@@ -295,7 +295,8 @@ async fn reload_collection<N: Nodes>(
 async fn await_request<N: Nodes>(
     solr: &N,
     nodes: &[&N::Url],
-    (name, id): (&str, &str),
+    name: &str,
+    id: &str,
     began: Duration,
 ) -> Result<Reloaded, String> {
     let mut failures = 0;
@@ -323,7 +324,8 @@ async fn await_request<N: Nodes>(
             Err(_) => failures += 1,
         }
     }
-    let (name, seconds) = (printable(name), solr.timeout().as_secs());
+    let name = printable(name);
+    let seconds = solr.timeout().as_secs();
     Err(format!("the reload of {name} did not end within {seconds} s"))
 }
 

@@ -38,7 +38,8 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
         .into_iter()
         .flat_map(|top| live.children(top))
     {
-        let (name, node) = (live.name(id), live.content(id));
+        let name = live.name(id);
+        let node = live.content(id);
         if configset.changes.contains_key(name) || !is_cached(files, name) {
             continue;
         }

@@ -145,7 +145,8 @@ impl Replica {
 fn per_replica_states(read: &LiveTree, collection: NodeId) -> BTreeMap<&str, &'static str> {
     let parse = |id| {
         let mut parts = read.name(id).split(':');
-        let (replica, version) = (parts.next()?, parts.next()?.parse::<u64>().ok()?);
+        let replica = parts.next()?;
+        let version = parts.next()?.parse::<u64>().ok()?;
         let state = match parts.next()? {
             "A" => "active",
             "R" => "recovering",

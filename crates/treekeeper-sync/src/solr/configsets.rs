@@ -151,7 +151,8 @@ impl fmt::Display for EssentialFile {
 
 impl fmt::Display for BrokenConfigset {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (path, loses) = (printable(self.configset.as_str()), self.loses);
+        let path = printable(self.configset.as_str());
+        let loses = self.loses;
         write!(formatter, "the plan leaves {path} without {loses}, and ")?;
         match self.users.unknown.first() {
             Some(unknown) if self.users.collections.is_empty() => {

@@ -155,11 +155,13 @@ impl Evidence<'_> {
 
     /// Judges the reload.
     pub fn judge(&self) -> Judgement {
-        let (name, replicas) = (printable(&self.collection.name), &self.collection.replicas);
+        let name = printable(&self.collection.name);
+        let replicas = &self.collection.replicas;
         let reloaded = match &self.reloaded {
             Ok(reloaded) => reloaded,
             Err(why) => {
-                let (result, warnings) = (Some(StepResult::NoVerdict(why.clone())), Vec::new());
+                let result = Some(StepResult::NoVerdict(why.clone()));
+                let warnings = Vec::new();
                 return Judgement { result, warnings };
             }
         };
@@ -227,7 +229,8 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
 
     /// Judges a core that cannot be loaded; `None` if it was dead before and another replica has loaded the same files.
     fn judge_core(&self, core: &str, cause: &str) -> Option<StepResult> {
-        let (name, replicas) = (printable(&self.collection.name), &self.collection.replicas);
+        let name = printable(&self.collection.name);
+        let replicas = &self.collection.replicas;
         let had_failed = self.failed_before.contains(core);
         // Behind a load balancer, the request before the write sees only one node.
         let is_down = replicas.iter().any(|it| it.core == core && !it.is_active());

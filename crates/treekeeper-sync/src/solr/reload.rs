@@ -136,16 +136,19 @@ fn judge(
     unknown: Option<&ZnodePath>,
     round: &mut ReloadResults,
 ) -> (Reload, StepResult) {
-    let (mut reload, mut results) = (reload.clone(), Vec::new());
+    let mut reload = reload.clone();
+    let mut results = Vec::new();
     for evidence in all {
-        let (judgement, name) = (evidence.judge(), &evidence.collection.name);
+        let judgement = evidence.judge();
+        let name = &evidence.collection.name;
         round.warnings.extend(judgement.warnings);
         round.warnings.extend(evidence.warnings.iter().cloned());
         round.notes.extend(evidence.notes.first().cloned());
         // After any other result, the reload of the whole collection stays owed, or the status has its failure.
         let is_finished = matches!(judgement.result, None | Some(StepResult::Done));
         for replica in &evidence.collection.replicas {
-            let (configset, core) = (reload.configset.clone(), replica.core.clone());
+            let configset = reload.configset.clone();
+            let core = replica.core.clone();
             if evidence.has_loaded(replica) {
                 round.replicas.ended.push((configset, core));
             } else if is_finished {

@@ -52,7 +52,8 @@ impl Response {
     /// # Errors
     /// Returns why the response is not a success, as the end of a sentence about the server; safe to print.
     pub fn body(&self) -> Result<&Value, String> {
-        let (status, message) = (self.status, self.body["error"]["msg"].as_str());
+        let status = self.status;
+        let message = self.body["error"]["msg"].as_str();
         Err(match (status, message) {
             (200, None) if self.body["responseHeader"]["status"] == 0 => return Ok(&self.body),
             (401, _) => "responded with 401: check `credentials` or `token` in [solr]".to_owned(),

@@ -169,7 +169,9 @@ fn multi_part<'a>(reader: &mut Reader<'a>) -> Result<Option<MultiPart<'a>>, Malf
     const CHECK: i32 = Operation::Check as i32;
     const GET_DATA: i32 = Operation::GetData as i32;
     const GET_CHILDREN: i32 = Operation::GetChildren as i32;
-    let (kind, is_end, _error) = (reader.int()?, reader.bool()?, reader.int()?);
+    let kind = reader.int()?;
+    let is_end = reader.bool()?;
+    let _error = reader.int()?;
     Ok(Some(match kind {
         _ if is_end => return Ok(None),
         -1 => MultiPart::Error(reader.int()?),

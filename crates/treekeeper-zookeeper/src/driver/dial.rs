@@ -73,7 +73,8 @@ impl Round {
     }
 
     async fn address(&self, server: usize, address: SocketAddr) -> Result<EstablishedConnection, DialError> {
-        let (host, began) = (host(&self.options.servers[server]), Instant::now());
+        let host = host(&self.options.servers[server]);
+        let began = Instant::now();
         let connected = timeout(self.patience, self.connect(host, address)).await;
         let mut stream = connected.map_err(|_| DialError::Silence)??;
         let patience = self.patience.saturating_sub(began.elapsed());

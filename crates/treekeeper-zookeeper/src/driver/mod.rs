@@ -96,7 +96,8 @@ impl Driver {
     async fn run(mut self) {
         // Clients spread over the servers, and do not all come back at the same moment.
         let random = uuid::Uuid::new_v4().into_bytes();
-        let (mut next, jitter) = (usize::from(random[0]), 0.5 + f64::from(random[1]) / 512.0);
+        let mut next = usize::from(random[0]);
+        let jitter = 0.5 + f64::from(random[1]) / 512.0;
         let mut pause = Duration::ZERO;
         while !self.session.has_ended() {
             let connections = self.status.borrow().connections;
@@ -168,7 +169,8 @@ impl Driver {
             }
         });
         let (mut reader, writer) = tokio::io::split(greeted.stream);
-        let (mut input, mut output) = (Vec::new(), Outgoing::new(writer));
+        let mut input = Vec::new();
+        let mut output = Outgoing::new(writer);
         self.session.abandon(Replier::is_closed);
         self.session
             .greeted(&greeted.greeting, greeted.is_read_only, self.origin.elapsed());
@@ -280,7 +282,8 @@ impl Driver {
                 }
                 Output::State(state) => self.status.send_modify(|status| {
                     status.connections += u64::from(matches!(state, State::Connected | State::ReadOnly));
-                    (status.key, status.timeout) = (self.session.key().cloned(), self.session.timeout());
+                    status.key = self.session.key().cloned();
+                    status.timeout = self.session.timeout();
                     status.state = state;
                 }),
             }
@@ -303,7 +306,8 @@ struct Outgoing {
 
 impl Outgoing {
     fn new(writer: WriteHalf<Box<dyn Stream>>) -> Outgoing {
-        let (bytes, written) = (Vec::new(), 0);
+        let bytes = Vec::new();
+        let written = 0;
         Outgoing {
             writer,
             bytes,
@@ -317,7 +321,8 @@ impl Outgoing {
 
     fn refill(&mut self, more: impl FnOnce() -> Vec<u8>) {
         if self.is_done() {
-            (self.bytes, self.written) = (more(), 0);
+            self.bytes = more();
+            self.written = 0;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use md5::{Digest, Md5};
 
-use super::{Login, Mechanism, SaslError, Step};
+use super::{Login, Mechanism, SaslError, SaslStep};
 
 /// The service and the host name that every ZooKeeper server uses for this mechanism.
 const URI: &str = "zookeeper/zk-sasl-md5";
@@ -38,7 +38,7 @@ impl Mechanism for DigestMd5 {
 }
 
 impl Login for DigestLogin {
-    fn step(&mut self, challenge: &[u8]) -> Result<Step, SaslError> {
+    fn step(&mut self, challenge: &[u8]) -> Result<SaslStep, SaslError> {
         let directives = directives(&String::from_utf8_lossy(challenge));
         let find = |name: &str| {
             let found = directives.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
@@ -48,7 +48,7 @@ impl Login for DigestLogin {
         match &self.stage {
             LoginStep::Begin => {
                 self.stage = LoginStep::Challenge;
-                Ok(Step::Respond(Vec::new()))
+                Ok(SaslStep::Respond(Vec::new()))
             }
             LoginStep::Challenge => {
                 let nonce = find("nonce").ok_or_else(|| failed("the server does not offer DIGEST-MD5"))?;
@@ -59,11 +59,11 @@ impl Login for DigestLogin {
                 {
                     return Err(failed("the server demands a security layer"));
                 }
-                Ok(Step::Respond(
+                Ok(SaslStep::Respond(
                     self.respond(find("realm").unwrap_or_default(), nonce),
                 ))
             }
-            LoginStep::Proof(expected) if find("rspauth") == Some(expected) => Ok(Step::Done),
+            LoginStep::Proof(expected) if find("rspauth") == Some(expected) => Ok(SaslStep::Done),
             LoginStep::Proof(_) => Err(failed("the server does not know the password")),
         }
     }
@@ -102,7 +102,8 @@ fn hashed_form(text: &str) -> Vec<u8> {
 /// Splits `name=value,name="quoted, value"` into names and values.
 fn directives(challenge: &str) -> Vec<(String, String)> {
     let mut parts = vec![String::new()];
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for character in challenge.chars() {
         let was_escaped = std::mem::take(&mut is_escaped);
         match character {
@@ -133,9 +134,9 @@ mod tests {
             client_nonce: "ours".to_owned(),
             stage: LoginStep::Begin,
         };
-        assert_eq!(login.step(b""), Ok(Step::Respond(Vec::new())));
+        assert_eq!(login.step(b""), Ok(SaslStep::Respond(Vec::new())));
         let challenge = br#"realm="zk-sasl-md5",nonce="a,b=",charset=utf-8,algorithm=md5-sess"#;
-        let Ok(Step::Respond(response)) = login.step(challenge) else {
+        let Ok(SaslStep::Respond(response)) = login.step(challenge) else {
             panic!("a challenge has a response");
         };
         (login, String::from_utf8(response).unwrap())
@@ -153,7 +154,7 @@ mod tests {
         assert!(login.step(b"").is_err());
         assert_eq!(
             login.step(b"rspauth=58c31b58dc8a40752ef03a68fc200177"),
-            Ok(Step::Done)
+            Ok(SaslStep::Done)
         );
     }
 }

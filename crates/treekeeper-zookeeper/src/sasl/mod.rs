@@ -29,12 +29,12 @@ pub trait Login: Send {
     ///
     /// # Errors
     /// Fails if the challenge is malformed or proves nothing, or credentials are unavailable.
-    fn step(&mut self, challenge: &[u8]) -> Result<Step, SaslError>;
+    fn step(&mut self, challenge: &[u8]) -> Result<SaslStep, SaslError>;
 }
 
 /// The next step of a login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum SaslStep {
     /// Sends a response, which the server must answer with a challenge.
     Respond(Vec<u8>),
     /// Sends the last response, which the server only acknowledges.

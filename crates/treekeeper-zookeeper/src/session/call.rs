@@ -153,7 +153,9 @@ fn reads(body: &[u8], operations: usize) -> Result<Reads, Malformed> {
 /// In a transaction that was rolled back every operation has an error: 0 before the one that failed, and "runtime
 /// inconsistency" after it.
 fn transaction(body: &[u8], operations: usize) -> Result<Result<Option<i64>, MultiError>, Malformed> {
-    let (mut count, mut zxid, mut codes) = (0, None, Vec::new());
+    let mut count = 0;
+    let mut zxid = None;
+    let mut codes = Vec::new();
     for part in client::decode_multi(body).take(operations + 1) {
         count += 1;
         match part? {

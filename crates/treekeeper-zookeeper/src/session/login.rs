@@ -8,7 +8,7 @@ use treekeeper_wire::message::{ErrorCode, Request};
 
 use super::{Output, Phase, Session, State, WatchEvent};
 use crate::error::End;
-use crate::sasl::{SaslError, Step};
+use crate::sasl::{SaslError, SaslStep};
 
 /// The numbers of requests that belong to the connection. Servers repeat any, but ClickHouse Keeper expects the first.
 pub(super) const XID_AUTH: i32 = -4;
@@ -19,14 +19,14 @@ const RESPONSES_MAX: usize = 16;
 
 impl<T> Session<T> {
     /// Takes the SASL mechanism's response to the last [`Output::Challenge`].
-    pub fn respond(&mut self, step: Result<Step, SaslError>, now: Duration) {
+    pub fn respond(&mut self, step: Result<SaslStep, SaslError>, now: Duration) {
         let Phase::Challenged(responses) = self.phase else {
             return;
         };
         let (token, is_last) = match step {
-            Ok(Step::Respond(token)) => (token, false),
-            Ok(Step::Finish(token)) => (token, true),
-            Ok(Step::Done) => return self.authenticate(now),
+            Ok(SaslStep::Respond(token)) => (token, false),
+            Ok(SaslStep::Finish(token)) => (token, true),
+            Ok(SaslStep::Done) => return self.authenticate(now),
             // Each handshake keeps the session alive, and with it locks that it cannot use, so the attempts are limited.
             Err(SaslError::Unavailable(_))
                 if now < *self.unavailable_since.get_or_insert(now) + self.timeout =>
@@ -115,7 +115,9 @@ impl<T> Session<T> {
             };
             client::encode_request(&mut self.outgoing, XID_SET_WATCHES, &request);
         }
-        (self.phase, self.unavailable_since, self.was_rejected) = (Phase::Ready, None, false);
+        self.phase = Phase::Ready;
+        self.unavailable_since = None;
+        self.was_rejected = false;
         self.connections += 1;
         self.emit(self.watches.tell_persistent(&WatchEvent::Restored));
         let state = if self.is_read_only {

@@ -196,7 +196,9 @@ impl<T> Session<T> {
             password: greeting.password.to_vec(),
         });
         self.features.greeted(greeting);
-        (self.last_heard, self.last_sent, self.is_read_only) = (Some(now), now, is_read_only);
+        self.last_heard = Some(now);
+        self.last_sent = now;
+        self.is_read_only = is_read_only;
         self.log_in(now);
     }
 
@@ -347,7 +349,8 @@ impl<T> Session<T> {
     fn send(&mut self, mut call: Call, token: Option<T>, now: Duration) {
         // Negative numbers are those of events, pings and authentication.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
-        let (xid, operation) = (self.last_xid, self.features.variant(call.operation));
+        let xid = self.last_xid;
+        let operation = self.features.variant(call.operation);
         let code = operation.code();
         client::set_header(&mut call.frame, Header { xid, code });
         let watch = call.watch.map(|(id, path, kind)| {

@@ -145,7 +145,8 @@ impl Table {
         let all = self.by_path.iter();
         let all = all.flat_map(|(path, watches)| watches.iter().map(move |watch| (path, watch)));
         let (persistent, once): (Vec<_>, Vec<_>) = all.partition(|(_, watch)| watch.mode().is_some());
-        let (mut requests, mut bytes) = (Vec::new(), RESTORE_BYTES_MAX);
+        let mut requests = Vec::new();
+        let mut bytes = RESTORE_BYTES_MAX;
         for (path, watch) in once.into_iter().chain(persistent) {
             bytes += path.len() + 4;
             if bytes > RESTORE_BYTES_MAX {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use memkeeper::database::{AddWatchMode, ErrorCode, Request, SessionId};
 use memkeeper::wire::{self, Frame, Operation, client::Greeting};
-use treekeeper_zookeeper::sasl::{DigestMd5, SaslError, Step};
+use treekeeper_zookeeper::sasl::{DigestMd5, SaslError, SaslStep};
 use treekeeper_zookeeper::session::{Call, Output, Session, WatchId};
 use treekeeper_zookeeper::{End, Error, Options, State};
 
@@ -64,8 +64,8 @@ fn with_sasl() -> Options {
 }
 
 /// Plays a login up to the server's reply to the second response, which has this body.
-fn log_in(session: &mut Session<u8>, second: Step, last_body: &[u8]) {
-    session.respond(Ok(Step::Respond(Vec::new())), NOW);
+fn log_in(session: &mut Session<u8>, second: SaslStep, last_body: &[u8]) {
+    session.respond(Ok(SaslStep::Respond(Vec::new())), NOW);
     answer(session, 0, 0, b"\0\0\0\x01c");
     assert_eq!(outputs(session).last(), Some(&Output::Challenge(b"c".to_vec())));
     session.respond(Ok(second), NOW);
@@ -82,8 +82,8 @@ const NULL: &[u8] = &[0xff; 4];
 #[test]
 fn a_login_that_fails_silently_ends_the_session_also_after_a_reconnect() {
     let mut session = greeted(&with_sasl(), &GREETING);
-    log_in(&mut session, Step::Respond(vec![1]), b"\0\0\0\x01p");
-    session.respond(Ok(Step::Done), NOW);
+    log_in(&mut session, SaslStep::Respond(vec![1]), b"\0\0\0\x01p");
+    session.respond(Ok(SaslStep::Done), NOW);
     assert_eq!(
         outputs(&mut session).last(),
         Some(&Output::State(State::Connected))
@@ -92,7 +92,7 @@ fn a_login_that_fails_silently_ends_the_session_also_after_a_reconnect() {
     session.disconnected();
     session.submit(read(), 1, NOW);
     session.greeted(&GREETING, false, NOW);
-    log_in(&mut session, Step::Respond(vec![1]), NULL);
+    log_in(&mut session, SaslStep::Respond(vec![1]), NULL);
     let expected = [
         Output::State(State::Ended(End::AuthFailed)),
         Output::Reply(1, Err(Error::Ended(End::AuthFailed))),
@@ -108,7 +108,7 @@ fn a_login_that_fails_silently_ends_the_session_also_after_a_reconnect() {
 #[test]
 fn a_last_response_needs_no_challenge() {
     let mut session = greeted(&with_sasl(), &GREETING);
-    log_in(&mut session, Step::Finish(vec![1]), NULL);
+    log_in(&mut session, SaslStep::Finish(vec![1]), NULL);
     assert_eq!(outputs(&mut session), [Output::State(State::Connected)]);
 }
 

@@ -47,7 +47,8 @@ impl ActionArgs {
     /// The errors of the action; a daemon that does not answer.
     pub fn run(&self, global: &Global, server: &ServerArgs, action: Action) -> Result<Exit, Problem> {
         check_action(&action)?;
-        let (reason, waits) = (self.why.reason.clone(), self.waits(server)?);
+        let reason = self.why.reason.clone();
+        let waits = self.waits(server)?;
         match server.daemon(global)? {
             Some(daemon) => daemon.run(action, reason, waits),
             None => print_performed(global, &perform(global, global.service()?, action, reason)?, true),

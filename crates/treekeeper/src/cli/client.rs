@@ -74,7 +74,9 @@ pub fn perform(
         && (matches!(action, Action::Rollback(_)) || (matches!(action, Action::Restore(_)) && !global.quiet));
     let service = if shows_plan { service.listing(0) } else { service };
     let request = service.request(action, reason);
-    let (mut print_event, mut printed, key) = (say::event_printer(global.quiet), Ok(()), random_key());
+    let mut print_event = say::event_printer(global.quiet);
+    let mut printed = Ok(());
+    let key = random_key();
     let mut print = |event: &Event| match (event, service.syncer()) {
         (Event::Planned(plan, batches), Ok(syncer)) if shows_plan => {
             let secrets = Secrets::Hashed(&syncer.policy.secret_names, &key);

@@ -69,7 +69,8 @@ impl DaemonLog {
     }
 
     fn action(&self, entry: &AuditEntry) {
-        let (id, by) = (printable(&entry.id), printable(&entry.by));
+        let id = printable(&entry.id);
+        let by = printable(&entry.by);
         match entry.state {
             ActionState::Pending | ActionState::Succeeded if self.quiet => {}
             ActionState::Pending => say::say(&format!("{by} requested: {}.", printable(&entry.request))),

@@ -25,7 +25,8 @@ pub fn change(
     global: &Global,
     settings: &Settings,
     connection: SessionOptions,
-    (path, changes): (ZnodePath, Vec<PropertyAssignment>),
+    path: ZnodePath,
+    changes: Vec<PropertyAssignment>,
     lock_wait: LockWait,
 ) -> Result<Exit, Problem> {
     match place(path, &changes, &connection.hosts.clone().unwrap_or_default())? {
@@ -51,7 +52,8 @@ pub fn replace(
     global: &Global,
     settings: &Settings,
     connection: SessionOptions,
-    (path, data): (ZnodePath, Vec<u8>),
+    path: ZnodePath,
+    data: Vec<u8>,
     lock_wait: LockWait,
 ) -> Result<Exit, Problem> {
     let hosts = connection.hosts.clone().unwrap_or_default();

@@ -103,7 +103,8 @@ fn hanging_indent(line: &str) -> usize {
 /// Returns the words, each with the blank after it; a command in backticks is one word.
 fn words(text: &str) -> Vec<&str> {
     let mut words = Vec::new();
-    let (mut start, mut is_command) = (0, false);
+    let mut start = 0;
+    let mut is_command = false;
     for (at, character) in text.char_indices() {
         match character {
             '`' => is_command = !is_command,

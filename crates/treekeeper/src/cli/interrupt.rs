@@ -52,7 +52,8 @@ impl Interrupts {
             let inside = runtime.enter();
             let mut signals = signal(*kind).map_err(cannot)?;
             drop(inside);
-            let (report, exit) = (report.clone(), exit_of(*kind));
+            let report = report.clone();
+            let exit = exit_of(*kind);
             runtime.spawn(async move {
                 while signals.recv().await.is_some() {
                     let _ = report.try_send(exit);

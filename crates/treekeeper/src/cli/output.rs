@@ -131,7 +131,8 @@ pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Ex
 /// # Errors
 /// A stream that cannot be written to.
 pub fn print_performed(global: &Global, performed: &ActionResult, has_json: bool) -> Result<Exit, Problem> {
-    let (ended, mut notable) = (&performed.conclusion, Vec::new());
+    let ended = &performed.conclusion;
+    let mut notable = Vec::new();
     match &performed.detail {
         Detail::Operation(receipt, command) => {
             notable = ending::lines(receipt, *command);

@@ -136,7 +136,8 @@ impl Daemon {
     /// # Errors
     /// See [`Daemon::submit`].
     pub fn run(&self, action: Action, reason: Option<String>, waits: bool) -> Result<Exit, Problem> {
-        let (is_queued, described) = (action.takes_lock(), action.to_string());
+        let is_queued = action.takes_lock();
+        let described = action.to_string();
         match self.submit(action, reason, waits)? {
             Ok(entry) => self.print_action(&entry),
             Err(_) if waits && is_queued => Err(too_old()),

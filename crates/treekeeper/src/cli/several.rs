@@ -57,7 +57,8 @@ impl FleetSelectionArgs {
             });
         }
         check_action(&action)?;
-        let (stage, waits) = (self.stage.as_deref(), options.waits(server)?);
+        let stage = self.stage.as_deref();
+        let waits = options.waits(server)?;
         let request = ActionRequest {
             action,
             by: actor(),
@@ -95,7 +96,8 @@ impl FleetSelectionArgs {
                 Problem::usage("with --json, a dry run takes one cluster").with_hint("pass --cluster NAME")
             );
         }
-        let (names, mut exit) = (self.names(global, server)?, Exit::Done);
+        let names = self.names(global, server)?;
+        let mut exit = Exit::Done;
         for name in &names {
             print_text(&format!("{}:\n", treekeeper_core::model::printable(name)))?;
             let one = Global {
@@ -152,7 +154,8 @@ impl FleetSelectionArgs {
 }
 
 fn print(global: &Global, report: &FleetActionReport) -> Result<Exit, Problem> {
-    let (exit, mut lines) = (report.exit(), report.lines());
+    let exit = report.exit();
+    let mut lines = report.lines();
     let is_silent = global.quiet && exit == Exit::Done;
     if global.json {
         print_json(&report.reply())?;

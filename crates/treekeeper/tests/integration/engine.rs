@@ -57,26 +57,26 @@ impl Engine {
     }
 
     /// Syncs to the end on a link.
-    fn sync(&self, link: &mut Connection) -> Receipt {
-        self.sync_until(link, 0, &CancellationToken::new())
+    fn sync(&self, connection: &mut Connection) -> Receipt {
+        self.sync_until(connection, 0, &CancellationToken::new())
     }
 
     /// Syncs until cancelled.
-    fn sync_until(&self, link: &mut Connection, lock_wait: u64, cancel: &CancellationToken) -> Receipt {
+    fn sync_until(&self, connection: &mut Connection, lock_wait: u64, cancel: &CancellationToken) -> Receipt {
         let (updates, _) = updates();
-        wait(drive(self.job(lock_wait), link, &updates, cancel))
+        wait(drive(self.job(lock_wait), connection, &updates, cancel))
     }
 
     /// Syncs on a link, and cancels it once `when` returns; `after` runs before the receipt is awaited.
     fn end_sync(
         &self,
-        link: &mut Connection,
+        connection: &mut Connection,
         lock_wait: u64,
         when: impl FnOnce(&CancellationToken),
     ) -> Receipt {
         let cancel = CancellationToken::new();
         thread::scope(|scope| {
-            let running = scope.spawn(|| self.sync_until(link, lock_wait, &cancel));
+            let running = scope.spawn(|| self.sync_until(connection, lock_wait, &cancel));
             when(&cancel);
             running.join().unwrap()
         })
@@ -107,44 +107,57 @@ fn events(stream: &mut UpdateStream) -> Vec<String> {
 #[test]
 fn one_session_carries_one_operation_after_the_other() {
     let engine = Engine::new();
-    let mut link = engine.link();
-    let id = link.session().id();
+    let mut connection = engine.link();
+    let id = connection.session().id();
     let first = engine.scene.commit("/a\n  x = 1\n");
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     engine.scene.expect_clean(&first);
     let second = engine.scene.commit("/a\n  x = 2\n");
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     engine.scene.expect_clean(&second);
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::InSync));
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::InSync));
     let stop = Command::Stop { reason: None };
-    let stopped = wait(engine::intervene(&mut link, stop, "a-test", Timestamp::now()));
+    let stopped = wait(engine::intervene(
+        &mut connection,
+        stop,
+        "a-test",
+        Timestamp::now(),
+    ));
     assert!(matches!(stopped, Ending::Stopped { already: false, .. }));
     engine.scene.commit("/a\n  x = 3\n");
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Refused(_)));
+    assert!(matches!(
+        engine.sync(&mut connection).outcome,
+        Outcome::Refused(_)
+    ));
     let resume = Command::Resume {
         version: None,
         force: false,
     };
-    let resumed = wait(engine::intervene(&mut link, resume, "a-test", Timestamp::now()));
+    let resumed = wait(engine::intervene(
+        &mut connection,
+        resume,
+        "a-test",
+        Timestamp::now(),
+    ));
     assert!(matches!(resumed, Ending::Resumed { .. }));
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     assert_eq!(engine.scene.tree("/a"), "/a {\"x\":3}\n");
-    assert!(link.is_usable());
-    assert_eq!(link.session().id(), id);
-    wait(link.close());
+    assert!(connection.is_usable());
+    assert_eq!(connection.session().id(), id);
+    wait(connection.close());
 }
 
 #[test]
 fn what_is_read_while_an_operation_runs_is_one_stream() {
     let engine = Engine::new();
     let commit = engine.scene.commit("/a\n  x = 1\n");
-    let mut link = engine.link();
+    let mut connection = engine.link();
     let (updates, mut stream) = updates();
     let job = engine.job(0);
     let cancel = CancellationToken::new();
     let lines = thread::scope(|scope| {
         scope.spawn(|| {
-            wait(drive(job, &mut link, &updates, &cancel));
+            wait(drive(job, &mut connection, &updates, &cancel));
             drop(updates);
         });
         let mut lines = Vec::new();
@@ -168,11 +181,11 @@ fn what_is_read_while_an_operation_runs_is_one_stream() {
 fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
     let engine = Engine::new();
     engine.scene.commit("/a\n  x = 1\n");
-    let mut link = engine.link();
+    let mut connection = engine.link();
     engine.scene.proxy.script(1, Fate::After);
-    let receipt = engine.sync(&mut link);
+    let receipt = engine.sync(&mut connection);
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
-    assert!(link.is_usable());
+    assert!(connection.is_usable());
 }
 
 #[test]
@@ -182,22 +195,22 @@ fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
     let commit = engine.scene.commit("/a\n  x = 2\n");
     let mut holder = OtherClientLock::new(Style::Zktools, &engine.scene.connect);
     holder.hold();
-    let mut link = engine.link();
-    let receipt = engine.end_sync(&mut link, 600, |cancel| {
+    let mut connection = engine.link();
+    let receipt = engine.end_sync(&mut connection, 600, |cancel| {
         waiting::wait("the candidate", || engine.scene.candidates().len() == 2);
         cancel.cancel();
     });
     assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
     assert_eq!(engine.scene.tree("/a"), "/a {\"x\":1}\n");
-    if !link.is_usable() {
-        wait(link.close());
-        link = engine.link();
+    if !connection.is_usable() {
+        wait(connection.close());
+        connection = engine.link();
     }
     waiting::wait("the candidate to go", || {
         engine.scene.candidates() == [holder.candidate()]
     });
     holder.release();
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     engine.scene.expect_clean(&commit);
 }
 
@@ -205,10 +218,10 @@ fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
 fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finishes() {
     let engine = Engine::new();
     let commit = engine.scene.commit(&text(&leaves(12, 10, 1)));
-    let mut link = engine.link();
+    let mut connection = engine.link();
     let held = 3;
     engine.scene.proxy.hold(held);
-    let receipt = engine.end_sync(&mut link, 0, |cancel| {
+    let receipt = engine.end_sync(&mut connection, 0, |cancel| {
         engine.scene.proxy.at(held, || cancel.cancel());
     });
     // How many were in flight depends on the network.
@@ -228,8 +241,8 @@ fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finish
         engine.scene.phase()
     );
     assert_eq!(engine.scene.candidates(), Vec::<String>::new());
-    assert!(link.is_usable());
-    assert!(matches!(engine.sync(&mut link).outcome, Outcome::Applied));
+    assert!(connection.is_usable());
+    assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     assert_eq!(
         engine.scene.tree("/big").lines().count(),
         stored(&leaves(12, 10, 1)).lines().count()
@@ -242,13 +255,13 @@ fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
     let engine = Engine::new();
     let before = engine.scene.deploy("/a\n  x = 1\n");
     engine.scene.commit("/a\n  x = 2\n");
-    let mut link = engine.link();
+    let mut connection = engine.link();
     let cancel = CancellationToken::new();
     let (updates, mut stream) = updates();
     let job = engine.job(0);
     let receipt = thread::scope(|scope| {
         let running = scope.spawn(|| {
-            let receipt = wait(drive(job, &mut link, &updates, &cancel));
+            let receipt = wait(drive(job, &mut connection, &updates, &cancel));
             drop(updates);
             receipt
         });
@@ -261,5 +274,5 @@ fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
     });
     assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
     engine.scene.expect_clean(&before);
-    assert!(link.is_usable());
+    assert!(connection.is_usable());
 }

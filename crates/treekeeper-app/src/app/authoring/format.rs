@@ -51,7 +51,8 @@ impl CheckedFile {
 pub fn check_files(
     paths: &[PathBuf],
     standard_input: impl Read,
-    (limits, sizes): (&ParseLimits, &ReadLimits),
+    limits: &ParseLimits,
+    sizes: &ReadLimits,
 ) -> Result<Vec<CheckedFile>, Problem> {
     let judge = |(path, source): (Option<PathBuf>, SourceFile)| {
         let source = Arc::new(source);

@@ -253,7 +253,8 @@ impl TreeFiles {
 
     /// Returns the merged settings of all repository files, and their errors.
     fn merged_settings(&self) -> (MergedSettings<'_>, Vec<Diagnostic>) {
-        let (mut all, mut diagnostics) = (MergedSettings::default(), Vec::new());
+        let mut all = MergedSettings::default();
+        let mut diagnostics = Vec::new();
         for (file, layer_directory) in &self.settings {
             let settings = match engine::repository_settings(file) {
                 Ok(settings) => settings,

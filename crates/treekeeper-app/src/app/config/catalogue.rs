@@ -86,7 +86,8 @@ pub fn schema() -> Value {
 
 /// Returns a section, followed by those below it.
 fn section(name: String, schema: &Value) -> Vec<Section> {
-    let (mut keys, mut below) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
+    let mut below = Vec::new();
     for field in schema["required"]
         .as_array()
         .into_iter()

@@ -259,7 +259,8 @@ mod tests {
 
     #[test]
     fn only_a_secret_of_root_may_be_read_through_its_group() {
-        let (root, user) = (0, 65532);
+        let root = 0;
+        let user = 65532;
         assert!(!is_exposed(0o600, user, user));
         assert!(!is_exposed(0o440, root, user));
         assert!(!is_exposed(0o640, root, user));

@@ -39,7 +39,8 @@ pub struct Overrides {
 impl Overrides {
     /// Applies the overrides to a configuration.
     pub fn apply(&self, config: &mut Config) {
-        let (flags, git) = (self.clone(), &mut config.git);
+        let flags = self.clone();
+        let git = &mut config.git;
         git.url = flags.url.or(git.url.take());
         git.branch = flags.branch.or(git.branch.take());
         git.path = flags.path.map_or(git.path.clone(), PathKey::One);

@@ -109,7 +109,8 @@ pub fn read(file: &Path) -> Result<SavedPlan, Problem> {
 /// # Errors
 /// Fails if the connection strings differ.
 pub fn check_servers(saved: &SavedPlan, syncer: &Syncer) -> Result<(), Problem> {
-    let (theirs, ours) = (&saved.zookeeper, &syncer.connection.connect);
+    let theirs = &saved.zookeeper;
+    let ours = &syncer.connection.connect;
     if theirs == ours {
         return Ok(());
     }

@@ -63,7 +63,8 @@ pub async fn take(
         let scope = Scope::new(subtrees, Vec::new());
         // Znodes that may not be read are included as unread, so that a plan against the snapshot has the same outcome
         // as one against the live tree.
-        let (tree, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+        let tree = Tree::new(LiveNode::unread());
+        let expected = ExpectedChildren::default();
         let live = zk::observe_more(session, tree, &scope, ReadMethod::Batched, &expected).await?;
         let after = zk::read_cluster(session, Depth::Hosts).await?;
         if (&after.hosts_node, &after.state) == (&cluster.hosts_node, &cluster.state) {

@@ -77,7 +77,8 @@ pub fn repository(
         );
         return (vec![git, missing], Vec::new());
     };
-    let (mut roots, mut sealed) = (Vec::new(), None);
+    let mut roots = Vec::new();
+    let mut sealed = None;
     let looked = repository.and_then(|repository| {
         let mut source = repository.source(None).with_quick_fetch();
         let started = Instant::now();

@@ -65,7 +65,8 @@ pub fn blame(
         return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
     };
     let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
-    let (mut place_of_value, mut others) = (place(&origin), overridden.iter().map(place).collect::<Vec<_>>());
+    let mut place_of_value = place(&origin);
+    let mut others = overridden.iter().map(place).collect::<Vec<_>>();
     if let Some(file) = property.as_ref().and_then(|_| file_of_value(&origin)) {
         let of_file = repository.last_change(&revision, &file)?;
         if repository.is_behind(&blamed.commit, &of_file.commit)? {
@@ -133,7 +134,7 @@ fn parsed(
         desired
     } else {
         repository
-            .mount(revision, desired, mounts.clone(), (rules, &mut vault))?
+            .mount(revision, desired, mounts.clone(), rules, &mut vault)?
             .map_err(|found| invalid(found.len()))?
     };
     let desired = vault
@@ -160,7 +161,8 @@ fn place_in_mount(
     path: &ZnodePath,
     desired: &DesiredTree,
     mount: &Mount,
-    (rules, revision): (&Rules, &Revision),
+    rules: &Rules,
+    revision: &Revision,
     repository: &mut RepositorySource,
 ) -> Result<(String, usize, BlamedCommit), Problem> {
     if let Some(Encrypted { file, .. }) = desired.encrypted.get(path) {
@@ -209,7 +211,7 @@ fn of_mount(
     repository: &mut RepositorySource,
 ) -> Result<BlameReport, Problem> {
     let path = &looked.path;
-    let (file, line, blamed) = place_in_mount(path, desired, mount, (rules, revision), repository)?;
+    let (file, line, blamed) = place_in_mount(path, desired, mount, rules, revision, repository)?;
     let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
     let live = looked
         .live
@@ -335,7 +337,8 @@ fn no_such_property(
     revision: &Revision,
     live: Option<&Properties>,
 ) -> Result<BlameReport, Problem> {
-    let (path_shown, key_shown) = (printable(path.as_str()), printable(key));
+    let path_shown = printable(path.as_str());
+    let key_shown = printable(key);
     if live.is_none_or(|live| live.get(key).is_none()) {
         return Err(Problem::error(format!(
             "{path_shown} has no property {key_shown}, either in the files or live"

@@ -34,7 +34,8 @@ impl BlameInput {
             .collect();
         entries.sort_by_key(|(number, _)| *number);
         let scope = Scope::new(Vec::new(), vec![path.clone()]);
-        let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+        let empty = Tree::new(LiveNode::unread());
+        let expected = ExpectedChildren::default();
         let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
         let node = tree.find(path).map(|id| tree.content(id).clone());
         Ok(BlameInput {
@@ -62,7 +63,8 @@ impl BlameInput {
 
     /// Checks that the znode could be read, unless it is ignored.
     pub(in crate::app) fn check_readable(&self, ownership: &Ownership) -> Result<(), ZkError> {
-        let (action, path) = ("reading", self.path.as_str().to_owned());
+        let action = "reading";
+        let path = self.path.as_str().to_owned();
         if self.is_denied && !ownership.ignores(&self.path) {
             Err(ZkError::Denied { action, path })
         } else {

@@ -78,7 +78,8 @@ pub async fn znode(
     let decrypted = zk::decrypted(session).await?;
     let shown = visible_data(path, &found.data, &decrypted);
     let scope = Scope::new(Vec::new(), Neighbors::paths(path));
-    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
     let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
     let secrets = secrets_in(&beside, path, shown, secret_names);
     let mut properties = String::new();
@@ -293,9 +294,11 @@ pub async fn search(
     let cluster = readable_cluster(session).await?;
     let roots = cluster.state.state().map(|state| &*state.roots);
     let scope = Scope::of_roots(roots.into_iter().flatten().map(String::as_str));
-    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
     let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
-    let (wanted, decrypted) = (text.to_lowercase(), zk::decrypted(session).await?);
+    let wanted = text.to_lowercase();
+    let decrypted = zk::decrypted(session).await?;
     let has_it = |text: &str| text.to_lowercase().contains(&wanted);
     let found = |node: &LiveNode, path: ZnodePath| {
         let data = if decrypted.has(&path) { &[] } else { &node.data[..] };
@@ -348,7 +351,7 @@ fn property_lines(data: &[u8], secrets: Secrets<'_>) -> Vec<(String, String)> {
     };
     let properties = decode(data).into_properties();
     let lines = properties.iter().map(|(key, value)| {
-        let text = property_text((key, value), &[properties.entries()], &options);
+        let text = property_text(key, value, &[properties.entries()], &options);
         (printable(&key.to_str_lossy()).into_owned(), text)
     });
     lines.collect()

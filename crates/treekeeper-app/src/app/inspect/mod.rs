@@ -103,7 +103,8 @@ impl Subtree {
     /// Returns whether any persistent descendant that is not in `left_out` holds a value that plans would mask.
     pub fn has_secrets_below(&self, left_out: &[LeftOut], secret_names: &SecretNames) -> bool {
         self.tree.walk_from(self.node()).skip(1).any(|id| {
-            let (path, node) = (self.tree.path(id), self.tree.content(id));
+            let path = self.tree.path(id);
+            let node = self.tree.content(id);
             let is_left_out = || {
                 left_out
                     .iter()
@@ -154,7 +155,8 @@ impl Subtree {
             &self.tree,
             self.node(),
             &acls,
-            (secret_names, &self.decrypted.clone().unwrap_or_default()),
+            secret_names,
+            &self.decrypted.clone().unwrap_or_default(),
         ))
     }
 

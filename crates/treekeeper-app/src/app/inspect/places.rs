@@ -68,7 +68,8 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
         let Some(origin) = property.map(|property| &property.origin).or(found.nodes.first()) else {
             continue;
         };
-        let (file, line) = (&origin.source.name, origin.line());
+        let file = &origin.source.name;
+        let line = origin.line();
         let blamed = if places.len() < COMMITS_MAX {
             source.blame(revision, file, line).ok()
         } else {

@@ -83,7 +83,7 @@ impl<'a> ZnodeComparison<'a> {
             .chain(&self.live)
             .map(Properties::entries)
             .collect();
-        property_text((key, value), &versions, &options)
+        property_text(key, value, &versions, &options)
     }
 
     fn report(&self, key: &Text, place: PlaceReport) -> PropertyReport {

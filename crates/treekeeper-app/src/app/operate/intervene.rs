@@ -35,11 +35,12 @@ const HOSTS_READ_MAX: Duration = Duration::from_secs(1);
 /// # Errors
 /// Fails for any other text, because hosts would try to deploy it.
 pub async fn named_version(
-    link: &Connection,
+    connection: &Connection,
     version: String,
-    (repository, patience): (Option<&Repository>, Duration),
+    repository: Option<&Repository>,
+    patience: Duration,
 ) -> Result<String, Problem> {
-    let recorded = zk::read_history(link.session()).await.unwrap_or_default();
+    let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
     let entries: Vec<_> = recorded
         .iter()
         .filter_map(|recorded| recorded.entry.as_ref().ok())
@@ -91,16 +92,16 @@ pub async fn named_version(
 ///
 /// If neither the stop nor the state names a version to resume, the newest commit of the history is used.
 pub async fn intervene(
-    link: &mut Connection,
+    connection: &mut Connection,
     command: Command,
     actor: &str,
     cancel: &CancellationToken,
 ) -> Ending {
     let failed = match command {
-        Command::Resume { .. } => failed_deploy(link, cancel).await,
+        Command::Resume { .. } => failed_deploy(connection, cancel).await,
         _ => None,
     };
-    let mut ending = once(link, command, actor, cancel).await;
+    let mut ending = once(connection, command, actor, cancel).await;
     if let (
         Ending::Resumed {
             version,
@@ -115,7 +116,7 @@ pub async fn intervene(
     if !matches!(ending, Ending::Refused(Refusal::NoVersion)) {
         return ending;
     }
-    let recorded = zk::read_history(link.session()).await.unwrap_or_default();
+    let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
     let mut entries = recorded
         .iter()
         .filter_map(|recorded| recorded.entry.as_ref().ok());
@@ -126,23 +127,31 @@ pub async fn intervene(
         version: Some(newest.commit.clone()),
         force: true,
     };
-    once(link, deployed, actor, cancel).await
+    once(connection, deployed, actor, cancel).await
 }
 
 /// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.
-async fn failed_deploy(link: &Connection, cancel: &CancellationToken) -> Option<FailedDeploy> {
-    let reading = tokio::time::timeout(HOSTS_READ_MAX, zk::read_cluster(link.session(), Depth::Permitted));
+async fn failed_deploy(connection: &Connection, cancel: &CancellationToken) -> Option<FailedDeploy> {
+    let reading = tokio::time::timeout(
+        HOSTS_READ_MAX,
+        zk::read_cluster(connection.session(), Depth::Permitted),
+    );
     FailedDeploy::of(&cancel.run_until_cancelled(reading).await?.ok()?.ok()?)
 }
 
-async fn once(link: &mut Connection, command: Command, actor: &str, cancel: &CancellationToken) -> Ending {
+async fn once(
+    connection: &mut Connection,
+    command: Command,
+    actor: &str,
+    cancel: &CancellationToken,
+) -> Ending {
     let ended = async {
         cancel.cancelled().await;
         tokio::time::sleep(CANCEL_GRACE).await;
     };
     tokio::select! {
         biased;
-        ending = engine::intervene(link, command, actor, Timestamp::now()) => ending,
+        ending = engine::intervene(connection, command, actor, Timestamp::now()) => ending,
         () = ended => Ending::Failed(
             Failure::new("interrupted; it is unknown whether the change was written")
                 .with_code(Code::OUTCOME_UNKNOWN)
@@ -155,6 +164,6 @@ async fn once(link: &mut Connection, command: Command, actor: &str, cancel: &Can
 ///
 /// # Errors
 /// Fails on NoAuth or a lost session.
-pub async fn hosts(link: &Connection) -> Result<ClusterReading, Failure> {
-    Ok(zk::read_cluster(link.session(), Depth::Hosts).await?)
+pub async fn hosts(connection: &Connection) -> Result<ClusterReading, Failure> {
+    Ok(zk::read_cluster(connection.session(), Depth::Hosts).await?)
 }

@@ -164,7 +164,8 @@ pub async fn store_decision(
     facts: &Facts,
     connection: impl Fn(&str) -> Result<SessionOptions, Problem>,
 ) -> AuditEntry {
-    let (ruling, described) = (ruling(request, facts), described(request, facts));
+    let ruling = ruling(request, facts);
+    let described = described(request, facts);
     let action = (request.action.into_str(), &described[..]);
     let entry = AuditEntry::new(
         &audit::new_id(),
@@ -186,7 +187,8 @@ pub async fn store_decision(
     let store = async |Member { name, .. }: &Member| {
         let stored = async {
             store(
-                (name, &with_short_connect_timeout(connection(name)?)),
+                name,
+                &with_short_connect_timeout(connection(name)?),
                 ruling.as_ref().ok(),
                 &done,
             )
@@ -262,13 +264,14 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
             (ClusterBlocker::Stopped, "stopped", "resume"),
             (ClusterBlocker::Pinned, "pinned", "unpin"),
         ] {
-            let is_held = |it: &&Member| it.standing.trouble.as_ref().is_some_and(|it| it.0 == trouble);
+            let is_held = |it: &&Member| it.health.trouble.as_ref().is_some_and(|it| it.0 == trouble);
             let held: Vec<&str> = facts
                 .members_of(stage)
                 .filter(is_held)
                 .map(|it| &it.name[..])
                 .collect();
-            let (names, stage) = (listed(&held, NAMED_MAX), &facts.stages[stage].name);
+            let names = listed(&held, NAMED_MAX);
+            let stage = &facts.stages[stage].name;
             let hint = format!("still {state}: {names}; `treekeeper {command} --stage {stage}` lifts that");
             lines.extend((!held.is_empty()).then_some(Line::Hint(hint)));
         }
@@ -294,7 +297,8 @@ fn subject(request: &CommitRequest, facts: &Facts) -> String {
 }
 
 async fn store(
-    (name, connection): (&str, &SessionOptions),
+    name: &str,
+    connection: &SessionOptions,
     ruling: Option<&LedgerChange>,
     entry: &AuditEntry,
 ) -> Result<(), Problem> {

@@ -69,10 +69,8 @@ impl HealthCheck {
             )),
             (None, None) => None,
         };
-        let (every, period) = (
-            duration("health.every", &keys.every)?,
-            duration("health.period", &keys.period)?,
-        );
+        let every = duration("health.every", &keys.every)?;
+        let period = duration("health.period", &keys.period)?;
         let timeout = keys
             .timeout
             .map(|text| duration("health.timeout", &text))

@@ -55,19 +55,19 @@ impl Wait {
         service: &impl Service<Connection = Connection, Runtime = Tokio>,
         cancel: &CancellationToken,
     ) -> Conclusion {
-        let mut link = None::<Connection>;
+        let mut connection = None::<Connection>;
         let look = async || {
-            let usable = match link.take().filter(Connection::is_usable) {
+            let usable = match connection.take().filter(Connection::is_usable) {
                 Some(usable) => usable,
                 None => service.connect().await?,
             };
-            let link = link.insert(usable);
+            let connection = connection.insert(usable);
             let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have required a reload for the commit.
-                if let Some(due) = follow_ups::read(link.session()).await?.due(None) {
+                if let Some(due) = follow_ups::read(connection.session()).await?.due(None) {
                     return Err(Problem::error(due));
                 }
-                let cluster = zk::read_cluster(link.session(), Depth::Permitted).await?;
+                let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;
                 let hosts = HostsState::of(&cluster, &service.rules().hosts, Timestamp::now());
                 return Ok(Some(DeploymentState {
                     hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
@@ -75,7 +75,7 @@ impl Wait {
                     is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
                 }));
             };
-            let watched = Box::pin(watch.step(link)).await?;
+            let watched = Box::pin(watch.step(connection)).await?;
             Ok(Some(DeploymentState {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
@@ -83,8 +83,8 @@ impl Wait {
             }))
         };
         let ended = self.until_decided(look, cancel).await;
-        if let Some(link) = link {
-            link.close().await;
+        if let Some(connection) = connection {
+            connection.close().await;
         }
         ended
     }
@@ -94,7 +94,9 @@ impl Wait {
         mut look: impl AsyncFnMut() -> Result<Option<DeploymentState>, Problem>,
         cancel: &CancellationToken,
     ) -> Conclusion {
-        let (began, commit, mut denial) = (Instant::now(), &self.commit, Denial::default());
+        let began = Instant::now();
+        let commit = &self.commit;
+        let mut denial = Denial::default();
         loop {
             let seen = look().await;
             if let Some(ended) = denial.note(seen.as_ref().err()) {
@@ -227,7 +229,9 @@ pub async fn for_stage(
     look: impl AsyncFn(&Revision) -> Result<CommitProgress, Problem>,
     cancel: &CancellationToken,
 ) -> (CommitProgress, Conclusion) {
-    let (began, mut failure, mut denial) = (Instant::now(), None::<Problem>, Denial::default());
+    let began = Instant::now();
+    let mut failure = None::<Problem>;
+    let mut denial = Denial::default();
     loop {
         let timed_out =
             (began.elapsed() >= timeout).then(|| format!("timed out after {} s", timeout.as_secs()));

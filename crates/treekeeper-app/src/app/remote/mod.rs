@@ -139,7 +139,8 @@ impl DaemonClient {
     /// Reports an unknown outcome if the daemon does not respond for a minute, or the action does not finish within an
     /// hour.
     pub async fn outcome(&self, id: &str) -> Result<AuditEntry, Problem> {
-        let (began, mut answered) = (Instant::now(), Instant::now());
+        let began = Instant::now();
+        let mut answered = Instant::now();
         let why = loop {
             tokio::time::sleep((began.elapsed() / 4).clamp(POLL_MIN, POLL_MAX)).await;
             match self.action(id).await {
@@ -173,10 +174,8 @@ impl DaemonClient {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         let is_action = method == Method::POST;
-        let (address, began) = (
-            self.address.below(&format!("{}/{name}", self.base)),
-            Instant::now(),
-        );
+        let address = self.address.below(&format!("{}/{name}", self.base));
+        let began = Instant::now();
         let reply = loop {
             if let Some(token) = self.current_token() {
                 headers.insert(AUTHORIZATION, token);

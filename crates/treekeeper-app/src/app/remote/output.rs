@@ -22,10 +22,8 @@ impl DaemonClient {
     pub async fn output(&self, query: &Query, view: View) -> Result<Printed, Problem> {
         let json =
             |text: serde_json::Result<String>| text.unwrap_or_else(|_| unreachable!("it is plain JSON"));
-        let (asked, shape) = (
-            json(serde_json::to_string(query)),
-            json(serde_json::to_string(&view)),
-        );
+        let asked = json(serde_json::to_string(query));
+        let shape = json(serde_json::to_string(&view));
         match self
             .read_with("output", &[("query", &asked), ("view", &shape)])
             .await
@@ -134,7 +132,8 @@ fn old_route(query: &Query) -> Option<(String, Vec<(&'static str, String)>)> {
 /// Returns the messages and the exit code of a plan.
 fn of_old_plan(report: &Value, query: &Query, view: View) -> Result<(Vec<Line>, Exit), Problem> {
     let texts = |field: &str| Vec::<String>::deserialize(&report[field]).unwrap_or_default();
-    let (reasons, codes) = (texts("reasons"), texts("codes"));
+    let reasons = texts("reasons");
+    let codes = texts("codes");
     if report["plan"].is_null() {
         return Err(Problem::error(reasons.join("; ")));
     }

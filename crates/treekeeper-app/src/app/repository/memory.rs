@@ -142,10 +142,8 @@ mod tests {
     fn going_back_is_reported_until_a_sync_has_written() {
         let place = tempfile::tempdir().unwrap();
         let mirror = place.path().join("mirror");
-        let (one, other) = (
-            GenerationRecord::beside(&mirror, "zk1/a"),
-            GenerationRecord::beside(&mirror, "zk1/b"),
-        );
+        let one = GenerationRecord::beside(&mirror, "zk1/a");
+        let other = GenerationRecord::beside(&mirror, "zk1/b");
         assert_eq!(one.look(3, true), None);
         assert_eq!(one.look(7, false), None);
         assert_eq!(other.look(1, false), None, "another cluster");

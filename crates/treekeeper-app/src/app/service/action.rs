@@ -83,7 +83,7 @@ impl ClusterService {
         cancel: &CancellationToken,
     ) -> Result<ActionResult, Problem> {
         let entry = AuditEntry::of(&audit::new_id(), Timestamp::now(), request);
-        self.run_as(entry, request, (updates, cancel)).await
+        self.run_as(entry, request, updates, cancel).await
     }
 
     /// Like [`ClusterService::run`], under this pending entry of the audit log.
@@ -91,7 +91,8 @@ impl ClusterService {
         &self,
         entry: AuditEntry,
         request: &ActionRequest,
-        (updates, cancel): (&Updates, &CancellationToken),
+        updates: &Updates,
+        cancel: &CancellationToken,
     ) -> Result<ActionResult, Problem> {
         check_action(&request.action)?;
         let command = match &request.action {
@@ -110,7 +111,7 @@ impl ClusterService {
         };
         let service = self.fetching(matches!(&request.action, Action::Sync(sync) if sync.revision.is_none()));
         let perform = async |run: &mut Run<'_>| Box::pin(service.perform(request, None, run)).await;
-        self.recording(entry, audit, command, (updates, cancel), perform)
+        self.recording(entry, audit, command, updates, cancel, perform)
             .await
     }
 
@@ -121,7 +122,8 @@ impl ClusterService {
     pub async fn apply(
         &self,
         saved: Arc<SavedPlan>,
-        (overrides, reason): (&Overrides, Option<&str>),
+        overrides: &Overrides,
+        reason: Option<&str>,
         updates: &Updates,
         cancel: &CancellationToken,
     ) -> Result<ActionResult, Problem> {
@@ -148,7 +150,8 @@ impl ClusterService {
             entry,
             Audit::of_sync(overrides, reason),
             Some(Command::Apply),
-            (updates, cancel),
+            updates,
+            cancel,
             apply,
         )
         .await
@@ -164,8 +167,10 @@ impl ClusterService {
         id: Option<&str>,
         run: &mut Run<'_>,
     ) -> Result<ActionResult, Problem> {
-        let (service, session) = (self.acting(request, id), &run.link.session().clone());
-        let (by, reason) = (&request.by[..], request.reason.clone());
+        let service = self.acting(request, id);
+        let session = &run.connection.session().clone();
+        let by = &request.by[..];
+        let reason = request.reason.clone();
         let intervention = match &request.action {
             Action::Sync(sync) => return service.deploy(sync, run).await,
             Action::Rollback(rollback) => return service.roll_back(rollback, run).await,
@@ -187,7 +192,7 @@ impl ClusterService {
             }
             action => {
                 return Tokio
-                    .with_cancel_grace(run.cancel, write(action, (by, reason), session))
+                    .with_cancel_grace(run.cancel, write(action, by, reason, session))
                     .await;
             }
         };
@@ -212,19 +217,20 @@ impl ClusterService {
         }
         .waiting(wait);
         if let Ok(syncer) = &mut service.syncer {
-            (syncer.actor, syncer.order) = (request.by.clone(), id.map(str::to_owned));
+            syncer.actor = request.by.clone();
+            syncer.order = id.map(str::to_owned);
         }
         service
     }
 
-    /// Appends an entry to the audit log, on a session of its own unless `link` is usable.
+    /// Appends an entry to the audit log, on a session of its own unless `connection` is usable.
     ///
     /// # Errors
     /// Fails on NoAuth, a lost session, or a timeout after 3 s.
-    pub async fn record(&self, link: Option<&Connection>, entry: &AuditEntry) -> Result<(), Problem> {
-        match link.filter(|link| link.is_usable()) {
-            Some(link) if self.is_daemon => audit::record(link.session(), entry).await,
-            Some(link) => audit::record_unless_foreign(link.session(), entry).await,
+    pub async fn record(&self, connection: Option<&Connection>, entry: &AuditEntry) -> Result<(), Problem> {
+        match connection.filter(|connection| connection.is_usable()) {
+            Some(connection) if self.is_daemon => audit::record(connection.session(), entry).await,
+            Some(connection) => audit::record_unless_foreign(connection.session(), entry).await,
             None => audit::record_at(&self.connection, entry).await,
         }
     }
@@ -235,19 +241,20 @@ impl ClusterService {
         entry: AuditEntry,
         audit: Audit,
         command: Option<Command>,
-        (updates, cancel): (&Updates, &CancellationToken),
+        updates: &Updates,
+        cancel: &CancellationToken,
         work: impl AsyncFnOnce(&mut Run<'_>) -> Result<ActionResult, Problem>,
     ) -> Result<ActionResult, Problem> {
-        let mut link = match (
+        let mut connection = match (
             engine::open(self.connection_options(), updates, cancel).await,
             command,
         ) {
-            (Ok(link), _) => link,
+            (Ok(connection), _) => connection,
             (Err(failure), Some(command)) => return Ok(self.of_receipt(engine::failed(failure), command)),
             (Err(failure), None) => return Err(failure.into()),
         };
         let mut done = work(&mut Run {
-            link: &mut link,
+            connection: &mut connection,
             updates,
             cancel,
         })
@@ -262,7 +269,7 @@ impl ClusterService {
         if let Some(ended) = conclusion
             && !ended.lines.iter().any(is_without_session)
             && let Err(problem) = self
-                .record(Some(&link), &entry.concluded(&ended, Timestamp::now()))
+                .record(Some(&connection), &entry.concluded(&ended, Timestamp::now()))
                 .await
             && let (Ok(performed), Exit::Done) = (&mut done, ended.exit)
         {
@@ -270,7 +277,7 @@ impl ClusterService {
                 format!("the action succeeded, but could not be recorded in the audit log: {problem}");
             performed.conclusion.lines.push(Line::Warning(warning));
         }
-        link.close().await;
+        connection.close().await;
         done
     }
 
@@ -297,9 +304,9 @@ impl ClusterService {
         } else {
             None
         };
-        let link = own.as_mut().unwrap_or(&mut *run.link);
+        let connection = own.as_mut().unwrap_or(&mut *run.connection);
         let done = work(&mut Run {
-            link,
+            connection,
             updates: run.updates,
             cancel: run.cancel,
         })
@@ -325,7 +332,7 @@ impl ClusterService {
         };
         let mut dropped = None;
         if overrides.drop_reload {
-            dropped = Some(Line::Text(drop_owed(run.link.session()).await?));
+            dropped = Some(Line::Text(drop_owed(run.connection.session()).await?));
         }
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
         let mut receipt = self.adopting(overrides, run, sync).await?;
@@ -381,7 +388,7 @@ impl ClusterService {
         run: &mut Run<'_>,
     ) -> Result<ActionResult, Problem> {
         self.syncer()?;
-        let session = run.link.session();
+        let session = run.connection.session();
         let saved = run
             .cancel
             .run_until_cancelled(restore::originals(session, *number, paths))
@@ -405,13 +412,14 @@ impl ClusterService {
                 Duration::MAX
             };
             *version = intervene::named_version(
-                run.link,
+                run.connection,
                 std::mem::take(version),
-                (self.repository().ok(), patience),
+                self.repository().ok(),
+                patience,
             )
             .await?;
         }
-        let mut ending = intervene::intervene(run.link, command, &self.actor, run.cancel).await;
+        let mut ending = intervene::intervene(run.connection, command, &self.actor, run.cancel).await;
         if self.is_one_of_several && matches!(ending, Ending::Refused(Refusal::Running(_))) {
             let text = "The cluster is not stopped.";
             return Ok(ActionResult::of(
@@ -427,7 +435,7 @@ impl ClusterService {
         {
             let stored = run
                 .cancel
-                .run_until_cancelled(records::read(run.link.session()))
+                .run_until_cancelled(records::read(run.connection.session()))
                 .await;
             *failed = stored
                 .and_then(|it| it.ok()?.ledger.known().ok()?.as_ref()?.failed_deploy())
@@ -435,9 +443,9 @@ impl ClusterService {
         }
         let after = async {
             match &ending {
-                Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.link).await),
+                Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.connection).await),
                 Ending::Refused(Refusal::Running(_)) => {
-                    let records = records::read(run.link.session()).await;
+                    let records = records::read(run.connection.session()).await;
                     let pauses = records.iter().filter_map(|records| records.pauses.partial());
                     let hint = |hold: HoldReport| {
                         Line::Hint(format!("`{}` ends the pause of {}", hold.command, hold.text))

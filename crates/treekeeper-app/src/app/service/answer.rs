@@ -140,7 +140,7 @@ impl StatusAnswer {
 
     pub(super) fn unreachable(problem: Problem) -> StatusAnswer {
         let known = Observations {
-            away: Some(problem.message().to_owned()),
+            outage: Some(problem.message().to_owned()),
             ..Observations::default()
         };
         StatusAnswer {
@@ -199,8 +199,8 @@ impl Answer {
                 output
                     .footer
                     .extend(plan.accepted().filter(|_| is_text).map(|line| line + "\n"));
-                (output.messages, output.exit) =
-                    (plan.messages(is_text, view.quiet), plan.exit(view.exit_code));
+                output.messages = plan.messages(is_text, view.quiet);
+                output.exit = plan.exit(view.exit_code);
             }
             Answer::Deployment(report, plan, _) => {
                 output.footer.extend(is_text.then(|| report.closing_lines()));

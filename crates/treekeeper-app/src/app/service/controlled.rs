@@ -44,7 +44,8 @@ impl Service for ClusterService {
     }
 
     fn rules(&self) -> ServiceRules {
-        let (syncer, check) = (self.syncer.as_ref().ok(), self.health().ok().flatten());
+        let syncer = self.syncer.as_ref().ok();
+        let check = self.health().ok().flatten();
         ServiceRules {
             actor: self.actor.clone(),
             lock: self.lock,
@@ -116,7 +117,7 @@ impl Service for ClusterService {
 
     async fn drive(&self, task: Task<'_>, run: &mut Run<'_>) -> Receipt {
         match self.job(task) {
-            Ok(job) => Box::pin(engine::drive(job, run.link, run.updates, run.cancel)).await,
+            Ok(job) => Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await,
             Err(problem) => engine::failed(problem.into()),
         }
     }
@@ -154,8 +155,13 @@ impl Service for ClusterService {
         restore::originals(session, number, &[]).await
     }
 
-    async fn intervene(&self, link: &mut Connection, command: Command, cancel: &CancellationToken) -> Ending {
-        intervene::intervene(link, command, &self.actor, cancel).await
+    async fn intervene(
+        &self,
+        connection: &mut Connection,
+        command: Command,
+        cancel: &CancellationToken,
+    ) -> Ending {
+        intervene::intervene(connection, command, &self.actor, cancel).await
     }
 
     async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
@@ -163,7 +169,8 @@ impl Service for ClusterService {
     }
 
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
-        let (cluster, repository) = (cluster.clone(), self.repository().ok()?.clone());
+        let cluster = cluster.clone();
+        let repository = self.repository().ok()?.clone();
         let ahead = blocking(move || Ok(status::ahead(&cluster, &repository))).await;
         Some(ahead.ok()??.commits)
     }
@@ -218,7 +225,8 @@ impl Service for ClusterService {
     async fn run_steps(
         &self,
         (session, updates): (&Session, &Updates),
-        (owed, cluster): (&Owed, &ClusterReading),
+        owed: &Owed,
+        cluster: &ClusterReading,
         receipt: &mut Receipt,
     ) -> Round {
         let Ok(syncer) = &self.syncer else {

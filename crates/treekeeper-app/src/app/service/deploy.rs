@@ -29,7 +29,7 @@ impl ClusterService {
 
     /// Runs a job, and then the pending steps after the write.
     pub(super) async fn operate(&self, job: Job, run: &mut Run<'_>) -> Receipt {
-        let mut receipt = Box::pin(engine::drive(job, run.link, run.updates, run.cancel)).await;
+        let mut receipt = Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await;
         operate::finish(self, &mut receipt, Backlog::Run, run).await;
         receipt
     }
@@ -44,21 +44,21 @@ impl ClusterService {
         updates: &Updates,
         cancel: &CancellationToken,
     ) -> Result<Receipt, Problem> {
-        let mut link = match engine::open(self.syncer()?.connection_options(), updates, cancel).await {
-            Ok(link) => link,
+        let mut connection = match engine::open(self.syncer()?.connection_options(), updates, cancel).await {
+            Ok(connection) => connection,
             Err(failure) => return Ok(engine::failed(failure)),
         };
         let receipt = self
             .operate(
                 job,
                 &mut Run {
-                    link: &mut link,
+                    connection: &mut connection,
                     updates,
                     cancel,
                 },
             )
             .await;
-        link.close().await;
+        connection.close().await;
         Ok(receipt)
     }
 

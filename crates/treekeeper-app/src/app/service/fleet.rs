@@ -274,20 +274,20 @@ pub async fn progress(
 
 async fn status(service: &ClusterService, cancel: &CancellationToken) -> Result<StatusAnswer, Problem> {
     let (updates, _) = engine::updates();
-    let mut link = engine::open(service.connection_options(), &updates, cancel).await?;
+    let mut connection = engine::open(service.connection_options(), &updates, cancel).await?;
     let patience = service.newest.is_none().then_some(WITHOUT_GIT_MAX);
     let answer = service
         .observe(
             false,
             patience,
             &mut Run {
-                link: &mut link,
+                connection: &mut connection,
                 updates: &updates,
                 cancel,
             },
         )
         .await;
-    link.close().await;
+    connection.close().await;
     answer
 }
 
@@ -303,7 +303,8 @@ pub async fn plan(
     surveyed: Option<&Facts>,
     cancel: &CancellationToken,
 ) -> Result<FleetPlan, Problem> {
-    let (members, repositories) = (fleet.members(), fleet.repositories()?);
+    let members = fleet.members();
+    let repositories = fleet.repositories()?;
     let mut places: Vec<usize> = (0..members.len())
         .filter(|it| stage.is_none() || members[*it].stage == stage)
         .collect();
@@ -327,7 +328,8 @@ pub async fn plan(
         },
     });
     let plan = async |place: &usize| {
-        let (repository, (updates, _)) = (&repositories[*place], engine::updates());
+        let repository = &repositories[*place];
+        let (updates, _) = engine::updates();
         let commit = &commits[&repository.origin()];
         let service = ClusterService::of_member(&fleet.clusters[*place], repository)?
             .in_fleet(&fleet.clusters[*place], facts.clone())

@@ -97,7 +97,7 @@ impl ClusterService {
         let plan = async |run: &mut Run<'_>| {
             let request = match (command.command, &command.revision) {
                 (Command::Rollback, Some(target)) => {
-                    let (revision, _) = rollback::resolve(target, run.link.session()).await?;
+                    let (revision, _) = rollback::resolve(target, run.connection.session()).await?;
                     sync_request(Intent::Rollback, Some(revision), &command.overrides)?
                 }
                 _ => sync_request(Intent::Deploy, command.revision.clone(), &command.overrides)?,
@@ -112,7 +112,7 @@ impl ClusterService {
 
         let cancel = run.cancel.child_token();
         let mut silent = Run {
-            link: run.link,
+            connection: run.connection,
             updates: &Self::unread_updates(),
             cancel: &cancel,
         };

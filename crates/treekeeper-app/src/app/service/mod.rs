@@ -99,7 +99,8 @@ impl ClusterService {
     /// # Errors
     /// Fails if the connection settings cannot be used.
     pub fn new(settings: &Settings) -> Result<ClusterService, Problem> {
-        let (connection, actor) = (settings.connection()?, actor());
+        let connection = settings.connection()?;
+        let actor = actor();
         Ok(ClusterService {
             syncer: settings.syncer(connection.clone(), None, actor.clone()),
             repository: settings.repository(),

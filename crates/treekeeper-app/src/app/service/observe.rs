@@ -56,7 +56,7 @@ impl ClusterService {
             ..Observations::default()
         };
         let at = utc(Timestamp::now());
-        let mut reading = match unless(run.cancel, self.read_cluster(run.link.session())).await {
+        let mut reading = match unless(run.cancel, self.read_cluster(run.connection.session())).await {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
@@ -70,7 +70,7 @@ impl ClusterService {
             timer.cancel();
         });
         let mut limited = Run {
-            link: run.link,
+            connection: run.connection,
             updates: run.updates,
             cancel: &cancel,
         };
@@ -109,7 +109,8 @@ impl ClusterService {
 
     /// Returns how this configuration reads the files of a commit.
     pub fn meaning(&self) -> Option<Meaning> {
-        let (rules, repository) = (&self.syncer().ok()?.policy.rules, self.repository().ok()?);
+        let rules = &self.syncer().ok()?.policy.rules;
+        let repository = self.repository().ok()?;
         Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
@@ -140,7 +141,8 @@ impl ClusterService {
                 .has_repository
                 .then(|| self.repository())
                 .ok_or(UnknownDrift::NoRepository)?;
-            let (repository, syncer) = (repository.map_err(failed)?, self.syncer().map_err(failed)?);
+            let repository = repository.map_err(failed)?;
+            let syncer = self.syncer().map_err(failed)?;
             Ok(sync::drift(syncer, repository, &deployed, None))
         });
         match prepared {
@@ -155,14 +157,17 @@ impl ClusterService {
     /// Returns how far the branch is ahead, according to the last known tip of the remote. Fetches if the cluster shows
     /// that tip to be outdated.
     async fn ahead(&self, reading: &ReadingReport, is_fetched: bool, run: &Run<'_>) -> Option<AheadReport> {
-        let (cluster, repository) = (reading.reading(), self.repository().ok()?);
+        let cluster = reading.reading();
+        let repository = self.repository().ok()?;
         let noted = async || {
-            let (cluster, repository) = (cluster.clone(), repository.clone());
+            let cluster = cluster.clone();
+            let repository = repository.clone();
             blocking(move || Ok(status::ahead(&cluster, &repository)))
                 .await
                 .ok()?
         };
-        let (ahead, current) = (noted().await, cluster.current()?);
+        let ahead = noted().await;
+        let current = cluster.current()?;
         let is_rolled_back =
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
         let is_outdated = match &ahead {
@@ -205,7 +210,7 @@ impl ClusterService {
         let at = utc(asked.unwrap_or_else(Timestamp::now));
         known.behind = ahead.map(|ahead| ahead.commits);
         known.note_newest(tip.as_str(), &at);
-        let mut aim = SyncTarget {
+        let mut target = SyncTarget {
             commit: tip.clone(),
             wait: None,
         };
@@ -229,20 +234,20 @@ impl ClusterService {
                 return;
             };
             known.note_newest(next.commit.as_str(), &at);
-            aim = next;
+            target = next;
         }
         let request = SyncRequest {
             mode: Mode::Plan,
             ..SyncRequest::default()
         };
         if known.is_behind()
-            && let Ok(receipt) = Box::pin(deploy::sync(self, &request, &Trigger::Status(aim), run)).await
+            && let Ok(receipt) = Box::pin(deploy::sync(self, &request, &Trigger::Status(target), run)).await
             && !run.cancel.is_cancelled()
         {
             // The ACL rules would lock a reader out, which does not block the cluster's syncers.
-            let look = Ending::of(&receipt);
-            if !(look.codes.contains(&Code::ACL_LOCKOUT) && zk::is_reader(run.link.session()).await) {
-                known.record_poll(look, &at);
+            let poll = Ending::of(&receipt);
+            if !(poll.codes.contains(&Code::ACL_LOCKOUT) && zk::is_reader(run.connection.session()).await) {
+                known.record_poll(poll, &at);
             }
         }
     }
@@ -256,7 +261,7 @@ async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
     let progress = |cluster: &ClusterReading| (cluster.current(), cluster.state.is_applying());
     let now = run
         .cancel
-        .run_until_cancelled(zk::read_cluster(run.link.session(), Depth::Versions))
+        .run_until_cancelled(zk::read_cluster(run.connection.session(), Depth::Versions))
         .await;
     matches!(now, Some(Ok(now)) if progress(&now) != progress(before.reading()))
 }

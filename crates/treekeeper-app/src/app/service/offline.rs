@@ -34,10 +34,8 @@ impl ClusterService {
         print_event: &mut dyn FnMut(&Event),
     ) -> Result<Answer, Problem> {
         settings.add_secret_names(snapshot.redaction.names());
-        let (repository, syncer) = (
-            settings.repository()?,
-            settings.syncer(SessionOptions::default(), None, actor())?,
-        );
+        let repository = settings.repository()?;
+        let syncer = settings.syncer(SessionOptions::default(), None, actor())?;
         let request = SyncRequest {
             mode: Mode::Plan,
             ..sync_request(Intent::Deploy, preview.revision.clone(), &preview.overrides)?

@@ -19,7 +19,8 @@ use crate::zk::Session;
 /// Runs an action that only changes one of treekeeper's own znodes.
 pub(super) async fn write(
     action: &Action,
-    (by, reason): (&str, Option<String>),
+    by: &str,
+    reason: Option<String>,
     session: &Session,
 ) -> Result<ActionResult, Problem> {
     let of_host = |host, changed, text| {

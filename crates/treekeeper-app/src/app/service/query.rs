@@ -212,20 +212,20 @@ impl ClusterService {
         }
         let service =
             self.fetching(matches!(query, Query::Plan(Preview::Sync(sync)) if sync.revision.is_none()));
-        let mut link = match engine::open(access, updates, cancel).await {
-            Ok(link) => link,
+        let mut connection = match engine::open(access, updates, cancel).await {
+            Ok(connection) => connection,
             Err(failure) => return self.unreachable(query, failure),
         };
         let answer = Box::pin(service.query(
             query,
             &mut Run {
-                link: &mut link,
+                connection: &mut connection,
                 updates,
                 cancel,
             },
         ))
         .await;
-        link.close().await;
+        connection.close().await;
         answer
     }
 
@@ -259,12 +259,13 @@ impl ClusterService {
             }
             Query::Plan(preview) => self.preview(preview, run).await?,
             Query::Drift(within) => (self.drift(within.as_ref(), run).await?, PlanKind::Drift),
-            _ => return unless(run.cancel, self.read(query, run.link.session())).await,
+            _ => return unless(run.cancel, self.read(query, run.connection.session())).await,
         };
         let mut found = SourceLines::new();
         if self.is_daemon {
-            receipt.zxid = run.link.zxid();
-            let (repository, rules) = (self.repository()?.clone(), self.syncer()?.policy.rules.clone());
+            receipt.zxid = run.connection.zxid();
+            let repository = self.repository()?.clone();
+            let rules = self.syncer()?.policy.rules.clone();
             (found, receipt) = blocking(move || Ok((places(&receipt, &repository, &rules), receipt))).await?;
         }
         if kind != PlanKind::Drift {
@@ -285,7 +286,8 @@ impl ClusterService {
             Query::Action(id) => Answer::Action(Box::new(audit::action(session, id).await?)),
             Query::Lock => Answer::Lock(Box::new(lock::show(session, &self.connection, self.lock).await?)),
             Query::Hosts => {
-                let (mut report, repository) = (hosts(session).await?, self.repository.clone());
+                let mut report = hosts(session).await?;
+                let repository = self.repository.clone();
                 let counted = blocking(move || {
                     repository
                         .iter()
@@ -307,19 +309,21 @@ impl ClusterService {
                 Answer::History(report, commits)
             }
             Query::Deployment(number) => self.deployment(*number, session).await?,
-            Query::Change(before, commit) => self.change((before.clone(), commit.clone()), session).await?,
+            Query::Change(before, commit) => self.change(before.clone(), commit.clone(), session).await?,
             Query::Level(path, after) => Answer::Level(browse::level(session, path, after).await?),
             Query::Values(paths) => {
                 Answer::Values(browse::values(session, paths, &self.syncer()?.policy.secret_names).await?)
             }
             Query::Collections => Answer::Collections(browse::collections(session).await?),
             Query::Znode(path) => {
-                let (policy, repository) = (&self.syncer()?.policy, self.repository()?);
+                let policy = &self.syncer()?.policy;
+                let repository = self.repository()?;
                 let ownership = |commit: &_| repository.source(None).cached_ownership(commit, &policy.rules);
                 Answer::Znode(browse::znode(session, path, &policy.secret_names, ownership).await?)
             }
             Query::Blame { path, key, revision } => {
-                let (looked, key) = (BlameInput::read(session, path).await?, key.clone());
+                let looked = BlameInput::read(session, path).await?;
+                let key = key.clone();
                 let wanted = looked.wanted(revision.as_deref())?;
                 let (repository, rules) =
                     self.repository()?
@@ -379,7 +383,7 @@ impl ClusterService {
     }
 
     async fn preview(&self, preview: &Preview, run: &mut Run<'_>) -> Result<(Receipt, PlanKind), Problem> {
-        let session = &run.link.session().clone();
+        let session = &run.connection.session().clone();
         let (request, overrides, warnings, (mode, kind)) = match preview {
             Preview::Sync(SyncPreview {
                 revision,
@@ -411,10 +415,8 @@ impl ClusterService {
                 )
             }
             Preview::Restore { number, paths } => {
-                let (syncer, saved) = (
-                    self.syncer()?,
-                    unless(run.cancel, restore::originals(session, *number, paths)).await?,
-                );
+                let syncer = self.syncer()?;
+                let saved = unless(run.cancel, restore::originals(session, *number, paths)).await?;
                 let receipt = self.operate(restore::restore(syncer, saved, true), run).await;
                 return Ok((receipt, PlanKind::Run(Command::Edit)));
             }
@@ -450,8 +452,9 @@ impl ClusterService {
     }
 
     async fn drift(&self, within: Option<&ZnodePath>, run: &mut Run<'_>) -> Result<Receipt, Problem> {
-        let deployed = unless(run.cancel, status::deployed(run.link.session())).await?;
-        let (syncer, within) = (self.syncer()?, within.filter(|path| !path.is_root()));
+        let deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
+        let syncer = self.syncer()?;
+        let within = within.filter(|path| !path.is_root());
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
         let mut receipt = self.operate(job, run).await;
         receipt.later_blockers = self.repair_blockers(&receipt, within, run).await;
@@ -467,10 +470,12 @@ impl ClusterService {
 
     async fn change(
         &self,
-        (before, commit): (Option<Revision>, Revision),
+        before: Option<Revision>,
+        commit: Revision,
         session: &Session,
     ) -> Result<Answer, Problem> {
-        let (repository, rules) = (self.repository()?.clone(), self.syncer()?.policy.rules.clone());
+        let repository = self.repository()?.clone();
+        let rules = self.syncer()?.policy.rules.clone();
         let records = history::CommitRecords::read(session).await?;
         blocking(move || {
             let plan = records.difference(before.as_ref(), &commit, &repository, &rules)?;
@@ -485,7 +490,8 @@ impl ClusterService {
     async fn deployment(&self, number: u64, session: &Session) -> Result<Answer, Problem> {
         let chosen = history::chosen(session, number).await?;
         let commits = self.commits(vec![chosen.deployment.commit.clone()]).await;
-        let (repository, rules) = (self.repository.clone(), self.syncer()?.policy.rules.clone());
+        let repository = self.repository.clone();
+        let rules = self.syncer()?.policy.rules.clone();
         blocking(move || {
             let changes = || history::changes(&chosen, &repository?, &rules);
             let (plan, warning) = match chosen.deployment.is_deployment().then(changes).transpose() {

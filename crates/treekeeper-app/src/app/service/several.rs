@@ -154,8 +154,9 @@ impl FleetAction {
             .map(|place| self.report().clusters[place].action.id.clone());
         let entry = AuditEntry::of(&id.unwrap_or_default(), Timestamp::now(), &self.request);
         let performed = async {
-            let (service, (updates, _)) = (service.clone()?.among_several(), engine::updates());
-            Box::pin(service.run_as(entry.clone(), &self.request, (&updates, cancel))).await
+            let service = service.clone()?.among_several();
+            let (updates, _) = engine::updates();
+            Box::pin(service.run_as(entry.clone(), &self.request, &updates, cancel)).await
         };
         let ended = performed
             .await
@@ -219,7 +220,8 @@ fn check_one_commit(targets: &[&Member]) -> Result<(), Problem> {
     };
     for one in known() {
         if let Some(other) = known().find(|it| it.stage == one.stage && it.current() != one.current()) {
-            let (one, other) = (&one.name, &other.name);
+            let one = &one.name;
+            let other = &other.name;
             let message =
                 format!("{one} and {other} have different commits, so a number of deployments is ambiguous");
             return Err(Problem::refused(message)

@@ -87,7 +87,8 @@ impl FleetSettings {
     /// Fails if a repository cannot be used.
     pub fn repositories(&self) -> Result<Vec<Repository>, Problem> {
         let readings: Vec<String> = self.clusters.iter().map(reading).collect();
-        let (mut mirrors, mut trees) = (BTreeMap::new(), BTreeMap::new());
+        let mut mirrors = BTreeMap::new();
+        let mut trees = BTreeMap::new();
         let share = |(cluster, reading): (&Settings, &String)| {
             let repository = cluster
                 .repository()
@@ -118,15 +119,18 @@ impl FleetSettings {
     }
 
     fn check_distinct(&self) -> Result<(), Problem> {
-        let (mut ensembles, mut mirrors) = (BTreeMap::new(), BTreeMap::new());
+        let mut ensembles = BTreeMap::new();
+        let mut mirrors = BTreeMap::new();
         for cluster in self.clusters.iter().filter(|_| self.has_sections) {
             let wrong = |other: &Settings, why: &str| {
-                let (one, other) = (other.cluster_name(), cluster.cluster_name());
+                let one = other.cluster_name();
+                let other = cluster.cluster_name();
                 Err(Problem::configuration(format!(
                     "clusters {one} and {other} {why}"
                 )))
             };
-            let (git, first) = (&cluster.config.git, &self.clusters[0]);
+            let git = &cluster.config.git;
+            let first = &self.clusters[0];
             let (servers, chroot) =
                 zk::split(&cluster.config.zookeeper).map_err(|it| self.of_cluster(cluster, it.into()))?;
             for server in servers {

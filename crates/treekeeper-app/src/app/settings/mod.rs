@@ -232,7 +232,8 @@ impl Settings {
     /// # Errors
     /// Fails if credentials or durations cannot be used.
     pub fn connection(&self) -> Result<SessionOptions, Problem> {
-        let (keys, limits) = (&self.config.auth, &self.config.limits);
+        let keys = &self.config.auth;
+        let limits = &self.config.limits;
         let options = SessionOptions {
             jute_maxbuffer: self.jute_maxbuffer()?,
             connect: self.config.zookeeper.clone(),
@@ -295,7 +296,8 @@ impl Settings {
             None => default_mirror(url)?,
         };
         let mut options = GitOptions::new(url, mirror)?;
-        let (keys, limits) = (&self.config.git, &self.config.limits);
+        let keys = &self.config.git;
+        let limits = &self.config.limits;
         options.branch.clone_from(&self.config.git.branch);
         options.path = keys.path.joined();
         options.lacks_history = self.lacks_history;

@@ -113,10 +113,8 @@ fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
             .or_else(|| zone.to_timestamp(local?).ok());
         moment.ok_or_else(|| format!("{} is not a date such as \"2026-12-24\"", quoted(&text)))
     };
-    let (from, until) = (
-        moment(&keys.from, Some)?,
-        moment(&keys.to, |last| last.tomorrow().ok())?,
-    );
+    let from = moment(&keys.from, Some)?;
+    let until = moment(&keys.to, |last| last.tomorrow().ok())?;
     if until <= from {
         return Err(format!(
             "the freeze from {} ends before it begins",

@@ -61,29 +61,32 @@ impl<P: Process> Daemon<P> {
     /// Runs the first queued action, records its outcome, and removes it from the queue.
     pub(super) async fn run_action(
         &mut self,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<(), Problem> {
         let Some(queued) = self.actions.pop_front() else {
             return Ok(());
         };
-        let recorded = audit::stored(link.session(), &queued.id).await.ok().flatten();
+        let recorded = audit::stored(connection.session(), &queued.id)
+            .await
+            .ok()
+            .flatten();
         let mut known = recorded.into_iter().chain(self.process.recent_action(&queued.id));
         if known.all(|entry| entry.is_pending()) {
-            let elected = link.session().id();
-            let ended = self.run_once(&queued, link, cancel).await;
+            let elected = connection.session().id();
+            let ended = self.run_once(&queued, connection, cancel).await;
             let ended = ended.unwrap_or_else(|problem| (&problem).into());
             let is_cut_off = self.runtime.is_cancelled(cancel)
-                || link.session().is_over()
-                || link.session().id() != elected;
+                || connection.session().is_over()
+                || connection.session().id() != elected;
             if is_cut_off && ended.exit != Exit::Done {
                 // The action stays queued for the next leader.
                 return Err(Failure::new(ended.result).into());
             }
-            self.conclude(link.session(), &queued, &ended).await;
+            self.conclude(connection.session(), &queued, &ended).await;
         }
         let path = format!("{REQUESTS_PATH}/{}", action_name(&queued.id));
-        link.session().delete(&path).await?;
+        connection.session().delete(&path).await?;
         Ok(())
     }
 
@@ -102,10 +105,10 @@ impl<P: Process> Daemon<P> {
     async fn run_once(
         &mut self,
         queued: &QueueEntry,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Conclusion, Problem> {
-        let cluster = link.session().read_cluster(Depth::Permitted).await?;
+        let cluster = connection.session().read_cluster(Depth::Permitted).await?;
         if let Some(commit) = queued.deployed(&cluster) {
             return Ok(Conclusion {
                 commit: Some(commit.to_string()),
@@ -120,25 +123,27 @@ impl<P: Process> Daemon<P> {
             ..queued.entry()
         };
         self.process.announce(Notice::Action(Box::new(begins))).await;
-        let (request, id) = (&*queued.request, &queued.id[..]);
+        let request = &*queued.request;
+        let id = &queued.id[..];
         if let Action::Heal(heal) = &request.action {
             let own = self.service.clone();
             self.service = own.acting(request, Some(id));
-            let ended = self.heal_now(heal, link, cancel).await;
+            let ended = self.heal_now(heal, connection, cancel).await;
             self.service = own;
             return ended;
         }
-        let (service, began) = (self.service.clone(), self.now());
+        let service = self.service.clone();
+        let began = self.now();
         let is_newest =
             matches!(request.action, Action::Sync(SyncBody { revision: None, .. })) && !self.is_staged();
         let perform =
             async |run: &mut Run<'_, P::Service>| Box::pin(service.run_action(request, id, run)).await;
-        let performed = self.supervise(is_newest, link, cancel, perform).await;
+        let performed = self.supervise(is_newest, connection, cancel, perform).await;
         let receipt = performed.as_ref().ok().and_then(|(_, receipt)| receipt.as_ref());
         self.was_aborted &= !receipt.is_some_and(|it| it.outcome.is_success());
         match receipt {
             Some(receipt) if !matches!(request.action, Action::Restore(_)) => {
-                self.note_sync(receipt, began, (true, is_newest), cancel).await;
+                self.note_sync(receipt, began, true, is_newest, cancel).await;
             }
             // The reviewed commit may no longer be the newest, and the status must show the newest.
             None if is_newest && !self.was_aborted => self.resolve_newest(cancel).await,
@@ -150,18 +155,20 @@ impl<P: Process> Daemon<P> {
     async fn heal_now(
         &mut self,
         HealBody { commit, path }: &HealBody,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Conclusion, Problem> {
         if let Some(reviewed) = commit {
-            check_deployed(reviewed, link.session()).await?;
+            check_deployed(reviewed, connection.session()).await?;
         }
-        self.heals(link.session()).await?.forgive(path.as_ref());
+        self.heals(connection.session()).await?.forgive(path.as_ref());
         let bounds = HealScope {
             held: Vec::new(),
             within: path.clone(),
         };
-        let (_, heals) = self.compare(HealMode::Requested(bounds), link, cancel).await?;
+        let (_, heals) = self
+            .compare(HealMode::Requested(bounds), connection, cancel)
+            .await?;
         // If a heal was refused and parts of it were applied afterwards, the outcome is the refusal.
         if let Some(receipt) = heals.first() {
             return Ok(Conclusion::of_receipt(receipt, Command::Sync, "Healed"));

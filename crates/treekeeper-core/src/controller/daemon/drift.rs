@@ -43,12 +43,12 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn compare(
         &mut self,
         healing: HealMode,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<(Ending, Vec<Receipt>), Problem> {
         // Watches should report every change, and the rescan is a safeguard in case they do not.
-        link.rescan(self.schedule.rescan.mul_f64(RESCAN_SHARE));
-        let deployed = match compared(link.session()).await? {
+        connection.rescan(self.schedule.rescan.mul_f64(RESCAN_SHARE));
+        let deployed = match compared(connection.session()).await? {
             Ok(deployed) => deployed,
             Err(reason) => {
                 self.found(Drift::Unknown(reason)).await;
@@ -56,11 +56,12 @@ impl<P: Process> Daemon<P> {
             }
         };
         self.compared = Some(deployed.clone());
-        let receipt = self.measure(&deployed, None, link, cancel).await;
-        link.hash_ahead();
+        let receipt = self.measure(&deployed, None, connection, cancel).await;
+        connection.hash_ahead();
         self.note_roots(&receipt);
-        let (drift, mut heals) = (Drift::measured(&receipt), Vec::new());
-        if drift.is_found() && compared(link.session()).await?.as_ref() != Ok(&deployed) {
+        let drift = Drift::measured(&receipt);
+        let mut heals = Vec::new();
+        if drift.is_found() && compared(connection.session()).await?.as_ref() != Ok(&deployed) {
             // Another client has deployed meanwhile, so the read mixes two commits.
             self.handle_event(Event::CompareBy(self.now()));
             return Ok((Ending::Succeeded, heals));
@@ -86,13 +87,13 @@ impl<P: Process> Daemon<P> {
                 Some(why) => self.known.heal_failure = Some(why),
                 None => {
                     heals = self
-                        .heal(&bounds, &deployed, &receipt, backlog, link, cancel)
+                        .heal(&bounds, &deployed, &receipt, backlog, connection, cancel)
                         .await?
                 }
             }
         }
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
-            let left = Drift::measured(&self.measure(&deployed, None, link, cancel).await);
+            let left = Drift::measured(&self.measure(&deployed, None, connection, cancel).await);
             self.found(left).await;
         }
         Ok((ended(heals.last().unwrap_or(&receipt)), heals))
@@ -118,7 +119,7 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn check_changed_znodes(
         &mut self,
         changes: &WatchedChanges,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Ending {
         if changes.hosts {
@@ -126,7 +127,7 @@ impl<P: Process> Daemon<P> {
             self.recheck_blockers();
         }
         let is_written = !changes.paths.is_empty() && self.reconciler.is_comparing();
-        if changes.everything || (is_written && self.may_have_drifted(changes, link, cancel).await) {
+        if changes.everything || (is_written && self.may_have_drifted(changes, connection, cancel).await) {
             self.handle_event(Event::CompareBy(self.now()));
         }
         Ending::Succeeded
@@ -134,10 +135,10 @@ impl<P: Process> Daemon<P> {
 
     /// Schedules another poll if a gate blocked the newest commit, since the cause may be gone.
     fn recheck_blockers(&mut self) {
-        let is_gated = |look: &ending::Ending| {
-            !look.reasons.is_empty() && matches!(look.outcome, OutcomeWord::Planned | OutcomeWord::Refused)
+        let is_gated = |poll: &ending::Ending| {
+            !poll.reasons.is_empty() && matches!(poll.outcome, OutcomeWord::Planned | OutcomeWord::Refused)
         };
-        if self.known.look.as_ref().is_some_and(is_gated) {
+        if self.known.poll.as_ref().is_some_and(is_gated) {
             self.handle_event(Event::LookBy(self.now()));
         }
     }
@@ -147,13 +148,13 @@ impl<P: Process> Daemon<P> {
     async fn may_have_drifted(
         &mut self,
         changes: &WatchedChanges,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> bool {
         if self.drift().is_found() {
             return true;
         }
-        let Some(deployed) = remembered(link.session()).await else {
+        let Some(deployed) = remembered(connection.session()).await else {
             return true;
         };
         // Such a parent becomes drift when the last znode that it holds is deleted.
@@ -164,13 +165,15 @@ impl<P: Process> Daemon<P> {
             .filter(|parent| changes.paths.iter().any(|path| path.is_within(parent)));
         widened.paths.extend(parents.cloned());
 
-        let receipt = self.measure(&deployed, widened.common(), link, cancel).await;
+        let receipt = self
+            .measure(&deployed, widened.common(), connection, cancel)
+            .await;
         let measured = Drift::measured(&receipt);
         // Nothing had drifted before, so this is all of the drift. Drift that is healed at once is never published.
         let is_news = measured.is_found()
             && matches!(self.drift(), Drift::Known(_))
             && self.schedule.drift == reconciler::Drift::Report;
-        if is_news && remembered(link.session()).await == Some(deployed) {
+        if is_news && remembered(connection.session()).await == Some(deployed) {
             self.name_drifted(&receipt);
             self.found(measured.clone()).await;
             self.known.drift_at = Some(self.time());
@@ -207,7 +210,7 @@ impl<P: Process> Daemon<P> {
         &mut self,
         deployed: &Compared,
         within: Option<ZnodePath>,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Receipt {
         let is_whole = within.is_none();
@@ -215,7 +218,7 @@ impl<P: Process> Daemon<P> {
             .drive(
                 Task::Compare(deployed, within),
                 Backlog::LeftToWatcher,
-                link,
+                connection,
                 cancel,
             )
             .await;
@@ -252,8 +255,8 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Watches the managed tree and the hosts on this session. Without watches, only rescans detect drift.
-    pub(super) async fn watch(&mut self, link: &ConnectionOf<P>, cluster: &ClusterReading) {
-        let session = link.session();
+    pub(super) async fn watch(&mut self, connection: &ConnectionOf<P>, cluster: &ClusterReading) {
+        let session = connection.session();
         let state = cluster.state.state();
         let roots: BTreeSet<ZnodePath> = state
             .iter()
@@ -266,7 +269,7 @@ impl<P: Process> Daemon<P> {
             return;
         }
         let was_watching = self.watching.take().is_some();
-        match link
+        match connection
             .watch(cluster.hosts_path.path(), roots, &self.controls.aborts)
             .await
         {

@@ -25,7 +25,7 @@ pub(super) struct FleetSubscription {
     fetched: Receiver<Fetched>,
     decision: Receiver<Option<ClusterDecision>>,
     /// The target that triggered the last poll.
-    aim: Option<SyncTarget>,
+    target: Option<SyncTarget>,
     /// Whether a poll was skipped, and is due after the next fetch or decision.
     is_deferred: bool,
     /// A deployed commit that the branch lacked, and the number of the fetch that was requested for it.
@@ -43,7 +43,7 @@ impl FleetSubscription {
             decision: membership.promoter.decision(&membership.name),
             membership,
             source,
-            aim: None,
+            target: None,
             is_deferred: false,
             sought: None,
         })
@@ -98,8 +98,8 @@ impl FleetSubscription {
                 .map(|commit| SyncTarget { commit, wait: None });
         }
         promoter.about(name, |facts, member| {
-            let aim = facts.decide(member.stage?, now).aims.remove(name);
-            aim.or_else(|| facts.sync_target(member, member.current(), now))
+            let target = facts.decide(member.stage?, now).targets.remove(name);
+            target.or_else(|| facts.sync_target(member, member.current(), now))
         })?
     }
 }
@@ -120,19 +120,19 @@ impl<P: Process> Daemon<P> {
         let in_stage = following.decision.take().clone().unwrap_or_default();
         let before = (self.known.held_back.clone(), self.known.stage_news.clone());
         self.known.note_outlook(&in_stage);
-        let aim = if following.membership.stage.is_some() {
+        let target = if following.membership.stage.is_some() {
             in_stage.next
         } else {
             following.automatic_target(self.runtime.time())
         };
         // A target that has just been reached needs no further poll.
-        let is_reached = aim.is_none() && is_at_newest;
-        let is_other = std::mem::replace(&mut following.aim, aim) != following.aim && !is_reached;
+        let is_reached = target.is_none() && is_at_newest;
+        let is_other = std::mem::replace(&mut following.target, target) != following.target && !is_reached;
         let withheld = following
-            .aim
+            .target
             .clone()
             .filter(|_| is_other)
-            .and_then(|aim| Some((aim.commit, aim.wait?)));
+            .and_then(|target| Some((target.commit, target.wait?)));
         if std::mem::take(&mut following.is_deferred) || is_other {
             self.handle_event(Event::LookBy(self.now()));
         }
@@ -170,7 +170,7 @@ impl<P: Process> Daemon<P> {
     /// Applies a stop that was requested while this cluster was unreachable. Does nothing on a standby.
     pub(super) async fn apply_fleet_stop(
         &self,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<(), Problem> {
         let is_leader = self.reconciler.role() == Some(Role::Leader);
@@ -181,7 +181,7 @@ impl<P: Process> Daemon<P> {
             .about(name, |facts, member| facts.stop_due(member).cloned())
             .flatten()
         {
-            Some(stop) => Box::pin(fleet_stop::apply(&self.service, (name, &stop), link, cancel))
+            Some(stop) => Box::pin(fleet_stop::apply(&self.service, name, &stop, connection, cancel))
                 .await
                 .map(drop),
             None => Ok(()),

@@ -31,14 +31,14 @@ impl<P: Process> Daemon<P> {
         deployed: &Compared,
         measured: &Receipt,
         backlog: Backlog,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Vec<Receipt>, Problem> {
         let Some(plan) = &measured.plan else {
             return Ok(Vec::new());
         };
         let now = self.now();
-        let heals = self.heals(link.session()).await?;
+        let heals = self.heals(connection.session()).await?;
         let verdict = heals.judge(plan, &deployed.revision, bounds, now);
         if let Some(at) = verdict.again_at {
             self.handle_event(Event::CompareBy(at));
@@ -53,17 +53,18 @@ impl<P: Process> Daemon<P> {
             self.process.announce(Notice::Contested(contested)).await;
         }
         self.known.heal_failure = None;
-        let (mut marks, mut receipts) = (verdict.healing, Vec::new());
+        let mut marks = verdict.healing;
+        let mut receipts = Vec::new();
         while !marks.is_empty() && receipts.len() < ATTEMPTS_MAX {
             let receipt = self
-                .revert(marks.clone(), deployed, backlog, link, cancel)
+                .revert(marks.clone(), deployed, backlog, connection, cancel)
                 .await?;
             if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next();
             }
             // Changes that are refused must not hold up the others.
-            let rest = &marks & &unaffected(plan, &receipt, link.session()).await?;
+            let rest = &marks & &unaffected(plan, &receipt, connection.session()).await?;
             receipts.push(receipt);
             if rest.len() == marks.len() {
                 break;
@@ -78,15 +79,15 @@ impl<P: Process> Daemon<P> {
         marks: BTreeSet<DriftFingerprint>,
         deployed: &Compared,
         backlog: Backlog,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Receipt, Problem> {
         let now = self.now();
-        let mut heals = self.heals(link.session()).await?.clone();
+        let mut heals = self.heals(connection.session()).await?.clone();
         heals.healed(marks.clone(), now);
-        Replica::keep_heals(link.session(), &heals, now, self.runtime.time()).await?;
+        Replica::keep_heals(connection.session(), &heals, now, self.runtime.time()).await?;
         let receipt = self
-            .drive(Task::Heal(deployed, marks), backlog, link, cancel)
+            .drive(Task::Heal(deployed, marks), backlog, connection, cancel)
             .await;
         if receipt.transactions > 0 {
             // Even a transaction without a reply may have reverted the changes.
@@ -136,7 +137,8 @@ async fn unaffected(
 }
 
 fn prevents(denial: &Denial, change: &Change) -> bool {
-    let (path, at) = (change.path(), &denial.path);
+    let path = change.path();
+    let at = &denial.path;
     match (denial.right, change) {
         (Right::Set, Change::Set { .. }) => path == at,
         (Right::CreateIn, Change::Create { .. }) => path.is_within(at),

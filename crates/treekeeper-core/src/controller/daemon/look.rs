@@ -29,7 +29,7 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn poll_newest(
         &mut self,
         mode: Mode,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Ending, Problem> {
         let Some(trigger) = self.poll_trigger() else {
@@ -40,9 +40,11 @@ impl<P: Process> Daemon<P> {
             });
         };
         // The other clusters may have been read only just now.
-        self.apply_fleet_stop(link, cancel).await?;
-        let (service, aim, began) = (self.service.clone(), trigger.chosen().cloned(), self.now());
-        let mode = if aim.as_ref().is_some_and(|aim| aim.wait.is_some()) {
+        self.apply_fleet_stop(connection, cancel).await?;
+        let service = self.service.clone();
+        let target = trigger.chosen().cloned();
+        let began = self.now();
+        let mode = if target.as_ref().is_some_and(|target| target.wait.is_some()) {
             Mode::Plan
         } else {
             mode
@@ -54,13 +56,13 @@ impl<P: Process> Daemon<P> {
         let sync = async |run: &mut Run<'_, P::Service>| {
             Box::pin(deploy::sync(&service, &request, &trigger, run)).await
         };
-        let receipt = self.supervise(aim.is_none(), link, cancel, sync).await?;
+        let receipt = self.supervise(target.is_none(), connection, cancel, sync).await?;
         self.was_aborted &= !receipt.outcome.is_success();
-        self.note_sync(&receipt, began, (false, aim.is_none()), cancel)
+        self.note_sync(&receipt, began, false, target.is_none(), cancel)
             .await;
-        if let Some(aim) = aim {
+        if let Some(target) = target {
             // ALL STOP ends a sync before it resolves its commit.
-            self.known.note_newest(aim.commit.as_str(), &self.time());
+            self.known.note_newest(target.commit.as_str(), &self.time());
             self.note_ending(&receipt);
         }
         Ok(ending::ended(&receipt))
@@ -71,7 +73,8 @@ impl<P: Process> Daemon<P> {
         &mut self,
         receipt: &Receipt,
         began: Moment,
-        (is_requested, is_newest): (bool, bool),
+        is_requested: bool,
+        is_newest: bool,
         cancel: &CancelOf<P>,
     ) {
         if let Some(plan) = receipt.synced_plan() {
@@ -98,15 +101,15 @@ impl<P: Process> Daemon<P> {
     }
 
     async fn record_poll(&mut self, receipt: &Receipt, cancel: &CancelOf<P>) {
-        let look = ending::Ending::of(receipt);
-        let is_refused = look.needs_another_commit || matches!(receipt.outcome, Outcome::Refused(_));
+        let poll = ending::Ending::of(receipt);
+        let is_refused = poll.needs_another_commit || matches!(receipt.outcome, Outcome::Refused(_));
         if receipt.revision.is_some() {
             self.git_answered();
         } else if is_refused {
             // ALL STOP ends a sync before it fetches, but the status must show a fix that was pushed.
             self.resolve_newest(cancel).await;
         } else if P::Service::has_git_failed(receipt) {
-            self.git_failed(&look.reasons.concat());
+            self.git_failed(&poll.reasons.concat());
         }
         self.note_ending(receipt);
     }
@@ -120,7 +123,8 @@ impl<P: Process> Daemon<P> {
 
     /// Resolves the newest commit with git. An operator can abort this.
     pub(super) async fn resolve_newest(&mut self, cancel: &CancelOf<P>) {
-        let (cancel, aborts) = (&self.runtime.child(cancel), self.controls.aborts.subscribe());
+        let cancel = &self.runtime.child(cancel);
+        let aborts = self.controls.aborts.subscribe();
         let resolved = first(
             self.service.resolve(None, cancel),
             self.cancel_on(&aborts, cancel),
@@ -165,12 +169,12 @@ impl<P: Process> Daemon<P> {
         &mut self,
         task: Task<'_>,
         backlog: Backlog,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Receipt {
         let service = self.service.clone();
         let operate = async |run: &mut Run<'_, P::Service>| operate(&service, task, backlog, run).await;
-        let receipt = self.supervise(false, link, cancel, operate).await;
+        let receipt = self.supervise(false, connection, cancel, operate).await;
         self.was_aborted &= !receipt.outcome.is_success();
         receipt
     }
@@ -180,14 +184,16 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn supervise<T>(
         &mut self,
         is_newest: bool,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
         work: impl AsyncFnOnce(&mut Run<'_, P::Service>) -> T,
     ) -> T {
-        let (cancel, aborts) = (&self.runtime.child(cancel), self.controls.aborts.subscribe());
-        let ((updates, mut events), fetched) = (P::Service::updates(), Signal::new(None));
+        let cancel = &self.runtime.child(cancel);
+        let aborts = self.controls.aborts.subscribe();
+        let (updates, mut events) = P::Service::updates();
+        let fetched = Signal::new(None);
         let mut run = Run {
-            link,
+            connection,
             updates: &updates,
             cancel,
         };
@@ -234,8 +240,8 @@ impl<P: Process> Daemon<P> {
         loop {
             let commit = fetched.take().clone();
             if let Some(commit) = commit {
-                let edition = self.board.known().1;
-                self.board
+                let edition = self.publisher.known().1;
+                self.publisher
                     .amend(edition, |known| known.note_fetched(commit.as_str(), &self.time()));
             }
             fetched.changed().await;

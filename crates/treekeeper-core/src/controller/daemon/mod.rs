@@ -42,7 +42,7 @@ use crate::exchange::Replica;
 use crate::exchange::agent::first;
 use crate::intervention::Command;
 use crate::model::{Revision, ZnodePath, utc};
-use crate::reconciler::{Event, Moment, Reconciler, Schedule, Step, Work};
+use crate::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 use crate::report::drift::Compared;
 use crate::report::status::Observations;
 
@@ -71,9 +71,9 @@ pub struct Daemon<P: Process> {
     refreshes: Receiver<u64>,
     reconciler: Reconciler,
     started: Moment,
-    board: Arc<StatusPublisher<P>>,
+    publisher: Arc<StatusPublisher<P>>,
     /// The connection, while there is a session.
-    link: Option<ConnectionOf<P>>,
+    connection: Option<ConnectionOf<P>>,
     known: Observations,
     /// A time up to which the running task has accounted for every write to the tree; RFC 3339.
     accounted_at: Option<String>,
@@ -135,13 +135,13 @@ impl<P: Process> Daemon<P> {
             settings,
             hooks: controls.hooks.subscribe(),
             refreshes: controls.refreshes.subscribe(),
-            board: Arc::new(StatusPublisher::new(process.clone(), controls.settings.clone())),
+            publisher: Arc::new(StatusPublisher::new(process.clone(), controls.settings.clone())),
             controls,
             reconciler: Reconciler::new(schedule, runtime.random(), Moment::ZERO),
             started: runtime.now(),
             runtime,
             process,
-            link: None,
+            connection: None,
             known: Observations::default(),
             accounted_at: None,
             compared: None,
@@ -171,21 +171,19 @@ impl<P: Process> Daemon<P> {
         };
         let stage = StageTask {
             settings: self.controls.settings.clone(),
-            board: Arc::clone(&self.board),
+            publisher: Arc::clone(&self.publisher),
         };
         let runtime = self.runtime.clone();
-        let (main, watcher) = (
-            Box::pin(self.reconcile(observers, cancel)),
-            Box::pin(watcher.run(cancel)),
-        );
+        let main = Box::pin(self.reconcile(observers, cancel));
+        let watcher = Box::pin(watcher.run(cancel));
         join3(main, watcher, runtime.until_cancelled(cancel, stage.run())).await;
     }
 
     async fn reconcile(mut self, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
         while !self.runtime.is_cancelled(cancel) {
             match self.reconciler.next(self.now()) {
-                Step::Wait { until } => self.wait(until, cancel).await,
-                Step::Begin(work) => self.work(work, observers, cancel).await,
+                ReconcilerStep::Wait { until } => self.wait(until, cancel).await,
+                ReconcilerStep::Begin(work) => self.work(work, observers, cancel).await,
             }
             if self.settings.has_changed() {
                 self.reconfigure().await;
@@ -202,8 +200,8 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::Hook);
             }
         }
-        if let Some(link) = self.link.take() {
-            link.close().await;
+        if let Some(connection) = self.connection.take() {
+            connection.close().await;
         }
     }
 
@@ -254,16 +252,16 @@ impl<P: Process> Daemon<P> {
             WakeReason::Plainly => {}
             WakeReason::ByWatches(event) => self.handle_event(event),
             WakeReason::ByLoan(loan) => {
-                if let Some(link) = &mut self.link {
+                if let Some(connection) = &mut self.connection {
                     self.runtime
-                        .until_cancelled(cancel, self.process.lend(link, loan))
+                        .until_cancelled(cancel, self.process.lend(connection, loan))
                         .await;
                 }
             }
         }
-        if self.watching.as_deref().is_some_and(Watches::is_interrupted) && self.known.away.is_none() {
+        if self.watching.as_deref().is_some_and(Watches::is_interrupted) && self.known.outage.is_none() {
             // The next read waits for the connection, and clears this error.
-            self.known.away = Some(observer::DISCONNECTED.to_owned());
+            self.known.outage = Some(observer::DISCONNECTED.to_owned());
             self.publish();
             self.handle_event(Event::CoordinationChanged);
         }
@@ -289,17 +287,20 @@ impl<P: Process> Daemon<P> {
         let new = self.settings.take().clone();
         let is_other = !new.service.has_same_connection(&self.service);
         if is_other {
-            (self.last_state, self.repin) = (new.service.last_state(), None);
+            self.last_state = new.service.last_state();
+            self.repin = None;
         }
-        if let Some(link) = self.link.take_if(|_| is_other) {
-            link.close().await;
+        if let Some(connection) = self.connection.take_if(|_| is_other) {
+            connection.close().await;
             self.handle_event(Event::Disconnected);
         }
         // Data read under the old settings may have another meaning now.
-        self.link = self.link.take().map(Connection::with_cache);
-        (self.rules, self.service) = (new.service.rules(), new.service.with_cache());
+        self.connection = self.connection.take().map(Connection::with_cache);
+        self.rules = new.service.rules();
+        self.service = new.service.with_cache();
         self.following = FleetSubscription::of(new.membership.as_ref());
-        (self.schedule, self.membership) = (new.schedule, new.membership);
+        self.schedule = new.schedule;
+        self.membership = new.membership;
         self.handle_event(Event::CoordinationChanged);
         self.handle_event(Event::Rescheduled(new.schedule));
     }
@@ -311,7 +312,7 @@ impl<P: Process> Daemon<P> {
 
     /// Publishes the current observations.
     fn publish(&self) {
-        self.board.publish(&self.known, &self.drifted);
+        self.publisher.publish(&self.known, &self.drifted);
         self.controls.refreshes.note_published(self.refreshed);
         self.process.record(Progress::Heartbeat);
     }

@@ -48,7 +48,7 @@ pub struct Observer<P: Process> {
     pub(super) work: Work,
     /// When the task began; RFC 3339.
     pub(super) since: String,
-    pub(super) board: Arc<StatusPublisher<P>>,
+    pub(super) publisher: Arc<StatusPublisher<P>>,
     pub(super) service: P::Service,
     /// The watches of the daemon's session, if the servers support them.
     pub(super) watching: Option<Arc<WatchesOf<P>>>,
@@ -67,13 +67,14 @@ impl<P: Process> Observer<P> {
 
     /// Runs until `ended` is cancelled.
     pub async fn run(self) {
-        let (ended, since) = (&self.ended, self.since.clone());
-        let (known, edition) = self.board.known();
+        let ended = &self.ended;
+        let since = self.since.clone();
+        let (known, edition) = self.publisher.known();
         let mut session = None;
         let busy = async {
             self.runtime().sleep(BUSY_AFTER).await;
             let work = described(self.work).to_owned();
-            self.board
+            self.publisher
                 .amend(edition, |known| known.busy = Some(Busy { work, since }));
         };
         let following = join3(
@@ -105,8 +106,8 @@ impl<P: Process> Observer<P> {
     async fn follow_connection(&self, edition: PublicationId, ended: &CancelOf<P>) {
         while !self.runtime().is_cancelled(ended) {
             if self.is_disconnected() {
-                self.board.amend(edition, |known| {
-                    (known.away, known.is_unverified) = (Some(DISCONNECTED.to_owned()), self.is_comparing)
+                self.publisher.amend(edition, |known| {
+                    (known.outage, known.is_unverified) = (Some(DISCONNECTED.to_owned()), self.is_comparing)
                 });
             }
             self.runtime().sleep(PAUSE).await;
@@ -130,8 +131,8 @@ impl<P: Process> Observer<P> {
                 && let Err(problem) = self.read_cluster(session, edition).await
             {
                 *session = None;
-                self.board
-                    .amend(edition, |known| known.away = Some(problem.message().to_owned()));
+                self.publisher
+                    .amend(edition, |known| known.outage = Some(problem.message().to_owned()));
             }
             self.runtime().sleep(PAUSE).await;
         }
@@ -143,7 +144,7 @@ impl<P: Process> Observer<P> {
         edition: PublicationId,
     ) -> Result<(), Problem> {
         let session = match session {
-            Some(link) => link.session(),
+            Some(connection) => connection.session(),
             none => none.insert(self.service.connect().await?).session(),
         };
         let at = utc(self.runtime().time());
@@ -151,7 +152,7 @@ impl<P: Process> Observer<P> {
         let mut observation =
             Membership::observe(self.membership.as_ref(), session, &self.service.rules()).await?;
 
-        self.board.amend(edition, |known| {
+        self.publisher.amend(edition, |known| {
             if let Some(earlier) = known.observation() {
                 observation.records.pauses.remember(&earlier.records.pauses);
             }
@@ -173,12 +174,14 @@ impl<P: Process> Observer<P> {
                     read.commit
                         .iter()
                         .for_each(|commit| known.note_newest(commit, &at));
-                    (known.look, known.behind, known.is_unverified) = (None, None, true);
+                    known.poll = None;
+                    known.behind = None;
+                    known.is_unverified = true;
                     known.is_deploying = true;
                 }
             }
             known.cluster = Some((read, at));
-            known.away = known.away.take().filter(|_| self.is_disconnected());
+            known.outage = known.outage.take().filter(|_| self.is_disconnected());
         });
         self.refreshes.note_published(refresh);
         Ok(())
@@ -195,7 +198,8 @@ impl<P: Process> Observer<P> {
             return;
         };
         let compares = matches!(self.work, Work::Compare | Work::Heal | Work::CheckChangedZnodes);
-        let (mut link, mut pause) = (None, PAUSE);
+        let mut connection = None;
+        let mut pause = PAUSE;
         while self.is_comparing
             && self
                 .runtime()
@@ -206,23 +210,28 @@ impl<P: Process> Observer<P> {
             let Some(changes) = self.reported().filter(WatchedChanges::may_affect_tree) else {
                 continue;
             };
-            let doubt = || self.board.amend(edition, |known| known.is_unverified = true);
+            let doubt = || self.publisher.amend(edition, |known| known.is_unverified = true);
             if changes.everything || compares || before.is_unverified {
                 doubt();
                 break;
             }
-            let (began, at) = (self.runtime().now(), utc(self.runtime().time()));
+            let began = self.runtime().now();
+            let at = utc(self.runtime().time());
             let slow = async {
                 self.runtime().sleep(COMPARED_WITHIN).await;
                 doubt();
                 pending().await
             };
-            let drift = first(Box::pin(self.measure(&mut link, cluster, &changes, ended)), slow).await;
+            let drift = first(
+                Box::pin(self.measure(&mut connection, cluster, &changes, ended)),
+                slow,
+            )
+            .await;
             let Some(drift) = drift.filter(|drift| matches!(drift, Drift::Known(_))) else {
                 doubt();
                 break;
             };
-            self.board.amend(edition, |known| {
+            self.publisher.amend(edition, |known| {
                 if let Some((now, _)) = known
                     .cluster
                     .as_mut()
@@ -231,26 +240,27 @@ impl<P: Process> Observer<P> {
                     if drift.is_found() {
                         known.drift_at = Some(at);
                     }
-                    (now.drift, known.is_unverified) = (drift, false);
+                    now.drift = drift;
+                    known.is_unverified = false;
                 }
             });
             pause = PAUSE.max(self.runtime().since(began) * 2);
         }
-        if let Some(link) = link {
-            link.close().await;
+        if let Some(connection) = connection {
+            connection.close().await;
         }
     }
 
     /// Returns the drift at the written znodes; `None` if another commit has been deployed or is being deployed.
     async fn measure(
         &self,
-        link: &mut Option<ConnectionOf<P>>,
+        connection: &mut Option<ConnectionOf<P>>,
         before: &ReadingReport,
         changes: &WatchedChanges,
         ended: &CancelOf<P>,
     ) -> Option<Drift> {
-        let link = match link {
-            Some(link) => link,
+        let connection = match connection {
+            Some(connection) => connection,
             none => none.insert(
                 self.runtime()
                     .until_cancelled(ended, self.service.connect())
@@ -260,14 +270,14 @@ impl<P: Process> Observer<P> {
         };
         let deployed = self
             .runtime()
-            .until_cancelled(ended, status::deployed(link.session()))
+            .until_cancelled(ended, status::deployed(connection.session()))
             .await?
             .ok()?;
         if before.commit.as_deref() != Some(deployed.revision.as_str()) {
             return None;
         }
         let mut run = Run {
-            link,
+            connection,
             updates: &P::Service::unread_updates(),
             cancel: ended,
         };
@@ -277,7 +287,7 @@ impl<P: Process> Observer<P> {
             .await;
         let after = self
             .runtime()
-            .until_cancelled(ended, status::deployed(link.session()))
+            .until_cancelled(ended, status::deployed(connection.session()))
             .await?
             .ok()?;
         (after == deployed).then(|| Drift::measured(&receipt))

@@ -44,7 +44,7 @@ pub trait Process: Clone {
     /// Waits for a request to borrow the tree.
     async fn next_loan(&self) -> Self::Loan;
     /// Serves a request to borrow the tree.
-    async fn lend(&self, link: &mut ConnectionOf<Self>, loan: Self::Loan);
+    async fn lend(&self, connection: &mut ConnectionOf<Self>, loan: Self::Loan);
 }
 
 /// The settings of a daemon.

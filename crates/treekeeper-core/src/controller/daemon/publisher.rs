@@ -84,7 +84,7 @@ impl<P: Process> StatusPublisher<P> {
             return;
         };
 
-        let mut health = match (&known.away, known.observation()) {
+        let mut health = match (&known.outage, known.observation()) {
             (Some(why), _) => Err(why.clone()),
             (None, Some(observation)) => {
                 Ok(observation.health(&service.rules().hosts, service.runtime().time()))

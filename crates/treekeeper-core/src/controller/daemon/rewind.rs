@@ -66,12 +66,12 @@ impl<P: Process> Daemon<P> {
     /// Fails on the leader while the pin is missing, so that it deploys nothing.
     pub(super) async fn keep_pin(
         &mut self,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<(), Problem> {
         // A session can survive a restore, so the last observation may be older than that.
         if self.last_state.pin.is_some() {
-            let read = async { Ok(link.session().read_cluster(Depth::Permitted).await?) };
+            let read = async { Ok(connection.session().read_cluster(Depth::Permitted).await?) };
             let cluster = self.runtime.unless_cancelled(cancel, read).await?;
             self.note_generation(&cluster);
         }
@@ -79,7 +79,7 @@ impl<P: Process> Daemon<P> {
             return Ok(());
         };
 
-        let ending = Box::pin(self.service.intervene(link, command.clone(), cancel)).await;
+        let ending = Box::pin(self.service.intervene(connection, command.clone(), cancel)).await;
         if matches!(ending, Ending::Repinned) {
             self.service.store_last_state(&self.last_state);
             return Ok(());

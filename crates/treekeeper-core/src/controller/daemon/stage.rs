@@ -27,7 +27,7 @@ type Shared = (Vec<Rejection>, Option<Rejection>);
 /// The stage task of one cluster. It is idle if the cluster belongs to no stage.
 pub(super) struct StageTask<P: Process> {
     pub(super) settings: Signal<Settings<P::Service>>,
-    pub(super) board: Arc<StatusPublisher<P>>,
+    pub(super) publisher: Arc<StatusPublisher<P>>,
 }
 
 impl<P: Process> StageTask<P> {
@@ -55,7 +55,7 @@ impl<P: Process> StageTask<P> {
             }
 
             let changes = promoter.changes();
-            let is_leader = self.board.is_leader();
+            let is_leader = self.publisher.is_leader();
             let work = promoter.about(&stage.cluster, |facts, member| {
                 (
                     facts.missing_trees(member),
@@ -72,10 +72,12 @@ impl<P: Process> StageTask<P> {
                 if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
                     runtime.warn(&format!("cannot store the failures of the stage: {why}"));
                 }
-                (is_done, last_failure) = (failure.is_none(), failure);
+                is_done = failure.is_none();
+                last_failure = failure;
             }
             if !missing.is_empty() {
-                let (count, found) = (missing.len(), service.digests(missing).await);
+                let count = missing.len();
+                let found = service.digests(missing).await;
                 is_done &= found.len() == count;
                 promoter.note_trees(&stage.cluster, found);
             }
@@ -90,14 +92,14 @@ async fn store(
     stage: &StageRecord,
     (shared, followed): Shared,
 ) -> Result<(), Problem> {
-    let link = service.connect().await?;
+    let connection = service.connect().await?;
     let change = |ledger: &mut Ledger, _: &_| {
         ledger.admit(stage, None);
         ledger.rejections = ledger.with_shared(&stage.cluster, &shared);
         followed.iter().for_each(|failure| ledger.follow_failure(failure));
     };
-    let stored = ledger::update(link.session(), change).await;
-    link.close().await;
+    let stored = ledger::update(connection.session(), change).await;
+    connection.close().await;
     stored.map(drop)
 }
 

@@ -31,11 +31,12 @@ impl<P: Process> Watcher<P> {
     /// Watches until `cancel` is cancelled; a rollback then finishes its transaction in flight.
     pub(super) async fn run(mut self, cancel: &CancelOf<P>) {
         let runtime = self.settings.get().service.runtime().clone();
-        let (mut link, mut last_failure) = (None::<ConnectionOf<P>>, None);
+        let mut connection = None::<ConnectionOf<P>>;
+        let mut last_failure = None;
         while !runtime.is_cancelled(cancel) {
             let is_due = *self.is_due.take();
             let next = if is_due {
-                Box::pin(self.step(&mut link, cancel)).await
+                Box::pin(self.step(&mut connection, cancel)).await
             } else {
                 Ok(None)
             };
@@ -46,8 +47,8 @@ impl<P: Process> Watcher<P> {
             {
                 runtime.warn(&format!("cannot watch the deployment: {why}"));
             }
-            if let Some(link) = link.take_if(|_| !is_due || failure.is_some()) {
-                link.close().await;
+            if let Some(connection) = connection.take_if(|_| !is_due || failure.is_some()) {
+                connection.close().await;
             }
             last_failure = failure;
             let changed = runtime.until_cancelled(cancel, self.is_due.changed());
@@ -56,22 +57,22 @@ impl<P: Process> Watcher<P> {
                 None => changed.await,
             };
         }
-        if let Some(link) = link {
-            link.close().await;
+        if let Some(connection) = connection {
+            connection.close().await;
         }
     }
 
     async fn step(
         &self,
-        link: &mut Option<ConnectionOf<P>>,
+        connection: &mut Option<ConnectionOf<P>>,
         cancel: &CancelOf<P>,
     ) -> Result<Option<Duration>, Problem> {
         let service = self.settings.get().service.clone();
         let Some(watch) = Watch::of(&service, cancel) else {
             return Ok(None);
         };
-        let link = match link {
-            Some(link) => link,
+        let connection = match connection {
+            Some(connection) => connection,
             none => none.insert(
                 service
                     .runtime()
@@ -79,7 +80,7 @@ impl<P: Process> Watcher<P> {
                     .await?,
             ),
         };
-        let watched = watch.step(link).await?;
+        let watched = watch.step(connection).await?;
         if let Some(receipt) = watched.retried {
             self.process.announce(Notice::Retried(receipt)).await;
         }
@@ -89,7 +90,7 @@ impl<P: Process> Watcher<P> {
 
         let steps = Steps {
             service: &service,
-            session: link.session(),
+            session: connection.session(),
             updates: &P::Service::unread_updates(),
             cancel,
         };

@@ -39,7 +39,7 @@ impl<P: Process> Daemon<P> {
     pub(super) fn observer(&self, work: Work) -> Observer<P> {
         Observer {
             work,
-            board: Arc::clone(&self.board),
+            publisher: Arc::clone(&self.publisher),
             since: self.time(),
             service: self.service.clone(),
             ended: Default::default(),
@@ -52,7 +52,7 @@ impl<P: Process> Daemon<P> {
 
     /// Adopts the drift that the observer has found, so that the status does not go back to `in-sync`.
     pub(super) async fn adopt_observed(&mut self) {
-        let (observed, _) = self.board.known();
+        let (observed, _) = self.publisher.known();
         let (Some((seen, _)), Some((cluster, _))) = (observed.cluster, &self.known.cluster) else {
             return;
         };
@@ -67,9 +67,9 @@ impl<P: Process> Daemon<P> {
     }
 
     async fn attempt(&mut self, work: Work, cancel: &CancelOf<P>) -> Result<Ending, Problem> {
-        let mut link = match (work, self.link.take()) {
+        let mut connection = match (work, self.connection.take()) {
             (Work::Join, None) => self.open(cancel).await?,
-            (_, Some(link)) => link,
+            (_, Some(connection)) => connection,
             (_, None) => {
                 self.handle_event(Event::Disconnected);
                 return Err(no_session());
@@ -89,33 +89,34 @@ impl<P: Process> Daemon<P> {
             self.process.record(Progress::Audited);
         }
         let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);
-        let done = if link.is_usable() {
-            self.work_on(work, &changes, &mut link, cancel).await
+        let done = if connection.is_usable() {
+            self.work_on(work, &changes, &mut connection, cancel).await
         } else {
             Err(no_session())
         };
         self.accounted_at = heard_until.filter(|_| is_scan && done.is_ok());
         let refresh = self.controls.refreshes.newest();
         if changes.are_only_paths()
-            && link.is_usable()
-            && self.known.away.is_none()
+            && connection.is_usable()
+            && self.known.outage.is_none()
             && refresh == self.refreshed
         {
             // Services that register in the managed tree must not each trigger a read of all hosts.
-            self.link = Some(link);
+            self.connection = Some(connection);
             return done;
         }
-        let (read_at, is_scanned) = (self.time(), done.is_ok());
+        let read_at = self.time();
+        let is_scanned = done.is_ok();
         // Unresponsive servers must not delay the daemon's shutdown.
         let read = self
             .runtime
             .clone()
-            .unless_cancelled(cancel, self.observe(&link))
+            .unless_cancelled(cancel, self.observe(&connection))
             .await;
-        if link.is_usable() {
-            self.link = Some(link)
+        if connection.is_usable() {
+            self.connection = Some(connection)
         } else {
-            link.close().await;
+            connection.close().await;
             self.handle_event(Event::Disconnected);
         }
         let observation = read?;
@@ -143,52 +144,55 @@ impl<P: Process> Daemon<P> {
     }
 
     async fn open(&self, cancel: &CancelOf<P>) -> Result<ConnectionOf<P>, Problem> {
-        let link = self
+        let connection = self
             .runtime
             .unless_cancelled(cancel, self.service.connect())
             .await?;
         self.process.record(Progress::Connected);
-        Ok(link.with_cache())
+        Ok(connection.with_cache())
     }
 
     async fn work_on(
         &mut self,
         work: Work,
         changes: &WatchedChanges,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Ending, Problem> {
         if !self.reconciler.is_comparing() {
             // Expire the cache even if drift detection is off.
-            link.rescan(self.schedule.rescan);
+            connection.rescan(self.schedule.rescan);
         }
-        if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.away.is_some()) {
+        if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.outage.is_some()) {
             self.look_for_stops(cancel).await;
         }
         if work != Work::CheckChangedZnodes {
-            self.keep_pin(link, cancel).await?;
+            self.keep_pin(connection, cancel).await?;
         }
-        self.apply_fleet_stop(link, cancel).await?;
+        self.apply_fleet_stop(connection, cancel).await?;
         Ok(match work {
             Work::Join => Ending::Succeeded,
-            Work::Deploy => self.poll(Mode::Apply, link, cancel).await?,
-            Work::Plan => self.poll(Mode::Plan, link, cancel).await?,
-            Work::Compare => self.compare(HealMode::Off, link, cancel).await?.0,
+            Work::Deploy => self.poll(Mode::Apply, connection, cancel).await?,
+            Work::Plan => self.poll(Mode::Plan, connection, cancel).await?,
+            Work::Compare => self.compare(HealMode::Off, connection, cancel).await?.0,
             Work::Heal => {
                 // A restore pauses healing a moment before it writes.
-                let records = records::read(link.session()).await?;
+                let records = records::read(connection.session()).await?;
                 let held = records.pauses.known()?.unhealed_subtrees(self.runtime.time());
                 self.compare(
                     HealMode::Automatic(HealScope { held, within: None }),
-                    link,
+                    connection,
                     cancel,
                 )
                 .await?
                 .0
             }
-            Work::CheckChangedZnodes => self.check_changed_znodes(changes, link, cancel).await,
-            Work::RunAction => self.run_action(link, cancel).await.map(|()| Ending::Succeeded)?,
-            Work::Forward => Replica::forward(link.session())
+            Work::CheckChangedZnodes => self.check_changed_znodes(changes, connection, cancel).await,
+            Work::RunAction => self
+                .run_action(connection, cancel)
+                .await
+                .map(|()| Ending::Succeeded)?,
+            Work::Forward => Replica::forward(connection.session())
                 .await
                 .map(|()| Ending::Succeeded)?,
         })
@@ -198,15 +202,15 @@ impl<P: Process> Daemon<P> {
     async fn poll(
         &mut self,
         mode: Mode,
-        link: &mut ConnectionOf<P>,
+        connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Ending, Problem> {
-        let ending = self.poll_newest(mode, link, cancel).await?;
+        let ending = self.poll_newest(mode, connection, cancel).await?;
         if self.reconciler.is_comparing()
-            && link.is_usable()
+            && connection.is_usable()
             && self
                 .runtime
-                .until_cancelled(cancel, link.sweep())
+                .until_cancelled(cancel, connection.sweep())
                 .await
                 .transpose()?
                 == Some(true)
@@ -217,10 +221,10 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Observes the cluster, renews the watches, and takes part in the election.
-    async fn observe(&mut self, link: &ConnectionOf<P>) -> Result<ClusterObservation, Problem> {
+    async fn observe(&mut self, connection: &ConnectionOf<P>) -> Result<ClusterObservation, Problem> {
         self.process.record(Progress::Reading);
         let mut observation =
-            Membership::observe(self.membership.as_ref(), link.session(), &self.rules).await?;
+            Membership::observe(self.membership.as_ref(), connection.session(), &self.rules).await?;
         if let Some(earlier) = self.known.observation() {
             observation.records.pauses.remember(&earlier.records.pauses);
         }
@@ -228,8 +232,9 @@ impl<P: Process> Daemon<P> {
         self.note_generation(&observation.cluster);
 
         // New watches cause another observation, so that nothing is missed between the read and the watch.
-        self.watch(link, &observation.cluster).await;
-        self.coordinate_replicas(link.session(), &observation).await?;
+        self.watch(connection, &observation.cluster).await;
+        self.coordinate_replicas(connection.session(), &observation)
+            .await?;
         self.note_verdicts(&observation).await;
         Ok(observation)
     }
@@ -251,19 +256,19 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::DeployedByOther);
             if self.is_staged() {
                 // The stage chose that commit for the cluster as it was before, and now chooses again.
-                self.known.look = None;
+                self.known.poll = None;
             }
         }
         let observation = Arc::clone(&report.observation);
         self.known.cluster = Some((report, at));
-        self.has_returned |= self.known.away.take().is_some();
+        self.has_returned |= self.known.outage.take().is_some();
         observation
     }
 
     /// Records that the cluster is unreachable or unreadable, and logs each new reason once.
     async fn away(&mut self, problem: Problem) {
         let message = problem.message().to_owned();
-        if self.known.away.replace(message.clone()) != Some(message) {
+        if self.known.outage.replace(message.clone()) != Some(message) {
             self.process.announce(Notice::Unreachable(problem)).await;
         }
     }

@@ -16,7 +16,7 @@ use super::store::{follow_ups, ledger};
 use crate::exchange::Client;
 use crate::model::ClusterVersion;
 use crate::model::cluster::ClusterReading;
-use crate::model::follow_up::{CLAIM_PATH, FollowUps, Owed, Step, StepResult};
+use crate::model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
 use crate::model::history::Kind;
 use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 use crate::promotion::Ledger;
@@ -138,7 +138,7 @@ impl<S: Service> Steps<'_, S> {
             let has_failed_command = round
                 .results
                 .iter()
-                .any(|result| matches!(result, (Step::Hook { .. }, StepResult::Refused(_))));
+                .any(|result| matches!(result, (FollowUpStep::Hook { .. }, StepResult::Refused(_))));
             if has_failed_command && self.service.runtime().is_shutting_down(self.cancel).await {
                 return Ok(FollowUpEnd::Owed(format!("interrupted; {due}")));
             }
@@ -148,7 +148,7 @@ impl<S: Service> Steps<'_, S> {
             let is_same = after.current() == cluster.current()
                 && after.state.is_applying() == cluster.state.is_applying();
             if is_same && follow_ups::read(self.session).await?.records == stored.records {
-                return results::record(self, (&stored, owed), cluster.current(), round).await;
+                return results::record(self, &stored, owed, cluster.current(), round).await;
             }
         }
         Ok(FollowUpEnd::Owed(
@@ -158,7 +158,7 @@ impl<S: Service> Steps<'_, S> {
 
     async fn run(&self, owed: &Owed, cluster: &ClusterReading, receipt: &mut Receipt) -> Round {
         if let Some(why) = obstacle(cluster) {
-            let waiting = |step: &Step| (step.clone(), StepResult::NoVerdict(why.to_owned()));
+            let waiting = |step: &FollowUpStep| (step.clone(), StepResult::NoVerdict(why.to_owned()));
             return Round {
                 results: owed.steps.iter().map(waiting).collect(),
                 is_postponed: true,
@@ -166,7 +166,7 @@ impl<S: Service> Steps<'_, S> {
             };
         }
         self.service
-            .run_steps((self.session, self.updates), (owed, cluster), receipt)
+            .run_steps((self.session, self.updates), owed, cluster, receipt)
             .await
     }
 }

@@ -4,7 +4,7 @@
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Round, Service};
 use crate::controller::store::{follow_ups, ledger};
-use crate::model::follow_up::{Attempt, FailureLog, FollowUps, Owed, Step, StepFailure, StepResult};
+use crate::model::follow_up::{Attempt, FailureLog, FollowUpStep, FollowUps, Owed, StepFailure, StepResult};
 use crate::model::history::Kind;
 use crate::model::{DataVersion, Observed, Revision};
 use crate::operation::{FollowUpEnd, Receipt, Timestamp};
@@ -37,7 +37,7 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
         .known_owed()
         .iter()
         .flat_map(|it| &it.steps)
-        .map(Step::name)
+        .map(FollowUpStep::name)
         .collect();
     Ok(match stored.records.len() {
         0 if stored.known_skipped().is_some() => "Dropped the reloads of the skipped replicas.".to_owned(),
@@ -50,7 +50,8 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
 /// Stores the results of an attempt, made while the cluster had `commit`.
 pub(super) async fn record(
     steps: &Steps<'_, impl Service>,
-    (stored, owed): (&FollowUps, &Owed),
+    stored: &FollowUps,
+    owed: &Owed,
     commit: Option<Revision>,
     Round {
         results,
@@ -75,9 +76,11 @@ pub(super) async fn record(
         for (step, result) in &results {
             note(
                 log,
-                (step.name(), result),
+                step.name(),
+                result,
                 &owed.sync_ids,
-                (commit.clone(), session.time()),
+                commit.clone(),
+                session.time(),
             );
         }
     };
@@ -120,7 +123,7 @@ pub(super) async fn record(
     let left = replace(session, &stored.records, left).await?;
     // One collection that loads a configset proves its files, whatever is wrong with the others.
     let is_proven = results.iter().all(|(step, result)| {
-        *result == StepResult::Done || matches!(step, Step::Reload(reload) if !reload.done.is_empty())
+        *result == StepResult::Done || matches!(step, FollowUpStep::Reload(reload) if !reload.done.is_empty())
     });
     Ok(match (worst, left.due(None)) {
         (Some(StepResult::Refused(reason)), _) => FollowUpEnd::Refused(failed.unwrap_or(reason)),
@@ -155,7 +158,8 @@ async fn refuse(
 
 /// Replaces `records` with the single record `left`, or deletes them if `left` has no steps.
 async fn replace(session: &impl ClusterClient, records: &[String], left: Owed) -> Result<FollowUps, Problem> {
-    let (mut kept, mut obsolete) = (FollowUps::absent(), records);
+    let mut kept = FollowUps::absent();
+    let mut obsolete = records;
     if let Some((newest, older)) = records.split_last().filter(|_| !left.steps.is_empty()) {
         session.set(newest, &left.to_bytes(), DataVersion(-1)).await?;
         kept.owed = Observed::Known(Some(left));
@@ -182,9 +186,11 @@ pub(super) async fn log_optional(
             let result = failure.clone().map_or(StepResult::Done, StepResult::BrokenBefore);
             note(
                 log,
-                (step.clone(), &result),
+                step.clone(),
+                &result,
                 &sync_ids,
-                (commit_of(receipt), session.time()),
+                commit_of(receipt),
+                session.time(),
             );
         }
     };
@@ -210,9 +216,11 @@ pub(super) fn end_by_others(stored: &FollowUps, receipt: &Receipt) -> FollowUpEn
 
 fn note(
     log: &mut FailureLog,
-    (step, result): (String, &StepResult),
+    step: String,
+    result: &StepResult,
     sync_ids: &[String],
-    (commit, at): (Option<Revision>, Timestamp),
+    commit: Option<Revision>,
+    at: Timestamp,
 ) {
     match result {
         StepResult::Done => log.close(&step),

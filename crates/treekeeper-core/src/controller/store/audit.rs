@@ -135,7 +135,8 @@ async fn settled(session: &impl ClusterClient, id: Option<&str>) -> Result<Audit
 
 /// Reads one audit entry for each action, preferring the final entry.
 async fn read(session: &impl ClusterClient, id: Option<&str>) -> Result<AuditReport, Problem> {
-    let (mut report, mut places) = (AuditReport::default(), BTreeMap::new());
+    let mut report = AuditReport::default();
+    let mut places = BTreeMap::new();
     for data in read_audit(session, id).await? {
         let Ok(entry) = serde_json::from_slice::<AuditEntry>(&data) else {
             report.unreadable += 1;

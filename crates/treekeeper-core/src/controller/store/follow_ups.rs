@@ -2,7 +2,7 @@
 
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Kind, Mode, Node, update_own};
+use crate::exchange::{Kind, Mode, ReadNode, update_own};
 use crate::model::cluster::OWN_PATH;
 use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use crate::model::skipped::{SKIPPED_PATH, SkippedReplicas};
@@ -33,7 +33,8 @@ pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem
 /// # Errors
 /// Fails on NoAuth or a lost session.
 pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> {
-    let (mut stored, mut records) = (FollowUps::absent(), Vec::new());
+    let mut stored = FollowUps::absent();
+    let mut records = Vec::new();
     for name in session.children(OWN_PATH).await? {
         let path = format!("{OWN_PATH}/{name}");
         if path != FAILURES_PATH && path != SKIPPED_PATH && !path.starts_with(OWED_PREFIX) {
@@ -60,7 +61,7 @@ pub async fn update_failures(
     session: &impl ClusterClient,
     change: impl Fn(&mut FailureLog),
 ) -> Result<bool, Problem> {
-    let updated = update_own(session, FAILURES_PATH, async |old: Option<Node>| {
+    let updated = update_own(session, FAILURES_PATH, async |old: Option<ReadNode>| {
         // A new failure replaces a damaged log, since a refusal must be recorded before its rollback can start.
         let before = old.and_then(|node| serde_json::from_slice(&node.data).ok());
         let before: FailureLog = before.unwrap_or_default();
@@ -79,7 +80,7 @@ pub async fn update_skipped(
     session: &impl ClusterClient,
     change: impl Fn(&mut SkippedReplicas),
 ) -> Result<(), Problem> {
-    let updated = update_own(session, SKIPPED_PATH, async |old: Option<Node>| {
+    let updated = update_own(session, SKIPPED_PATH, async |old: Option<ReadNode>| {
         let before: SkippedReplicas = records::for_update(SKIPPED_PATH, old)?.unwrap_or_default();
         let mut skipped = before.clone();
         change(&mut skipped);

@@ -2,7 +2,7 @@
 
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Node, update_own};
+use crate::exchange::{ReadNode, update_own};
 use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
 use crate::report::problem::Problem;
 
@@ -14,7 +14,7 @@ pub async fn update(
     session: &impl ClusterClient,
     change: impl Fn(&Pauses) -> Pauses,
 ) -> Result<Pauses, Problem> {
-    let updated = update_own(session, PAUSES_PATH, async |old: Option<Node>| {
+    let updated = update_own(session, PAUSES_PATH, async |old: Option<ReadNode>| {
         let kept: Pauses = records::for_update(PAUSES_PATH, old)?.unwrap_or_default();
         let pauses = change(&kept);
         if pauses.operator_pause_count() > PAUSES_MAX.max(kept.operator_pause_count()) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Found, Node};
+use crate::exchange::{Found, ReadNode};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::{Observed, RecordFault};
 use crate::observation::Records;
@@ -33,7 +33,10 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
 }
 
 /// Decodes a record that is about to be updated; `None` if it is absent. A damaged record is never overwritten.
-pub(super) fn for_update<T: DeserializeOwned>(path: &str, node: Option<Node>) -> Result<Option<T>, Problem> {
+pub(super) fn for_update<T: DeserializeOwned>(
+    path: &str,
+    node: Option<ReadNode>,
+) -> Result<Option<T>, Problem> {
     match node.map(|node| Observed::parse(path, &node.data)) {
         None => Ok(None),
         Some(Observed::Known(record)) => Ok(Some(record)),

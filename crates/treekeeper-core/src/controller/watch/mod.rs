@@ -62,8 +62,8 @@ impl<'a, S: Service> Watch<'a, S> {
     ///
     /// # Errors
     /// Fails if the ledger cannot be read or written, a stop fails, or the step is cancelled.
-    pub async fn step(&self, link: &mut S::Connection) -> Result<WatchState, Problem> {
-        let session = &link.session().clone();
+    pub async fn step(&self, connection: &mut S::Connection) -> Result<WatchState, Problem> {
+        let session = &connection.session().clone();
         let stored = self
             .unless(async { Ok(follow_ups::read(session).await?) })
             .await?;
@@ -71,7 +71,7 @@ impl<'a, S: Service> Watch<'a, S> {
         let is_responding = seen.ledger.current_verdict().is_some_and(Verdict::is_responding);
         let can_run = self.settings.has_steps && !is_responding;
         if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
-            return self.judge(link, seen).await;
+            return self.judge(connection, seen).await;
         }
         let updates = S::unread_updates();
         let steps = Steps {
@@ -82,7 +82,7 @@ impl<'a, S: Service> Watch<'a, S> {
         };
         let retried = Box::pin(steps.retry(&stored)).await?.map(Box::new);
         let seen = self.unless(self.record(session, |_, _| {})).await?;
-        let watched = self.judge(link, seen).await?;
+        let watched = self.judge(connection, seen).await?;
         Ok(WatchState {
             next: watched.next.into_iter().chain([RETRY_PAUSE]).min(),
             retried,
@@ -91,14 +91,14 @@ impl<'a, S: Service> Watch<'a, S> {
     }
 
     /// Concludes a command's deployment: responds to a refusal, or passes a commit that only waited for its hosts.
-    pub async fn conclude(&self, link: &mut S::Connection, receipt: &mut Receipt) {
+    pub async fn conclude(&self, connection: &mut S::Connection, receipt: &mut Receipt) {
         let is_refused = matches!(receipt.follow_up.end, FollowUpEnd::Refused(_));
         let has_run = matches!(receipt.outcome, Outcome::Applied) || !receipt.follow_up.reloaded.is_empty();
         let may_pass = has_run && !self.settings.has_probe && receipt.follow_up.end == FollowUpEnd::Done;
         if !self.settings.has_steps || !(is_refused || may_pass) {
             return;
         }
-        if let Err(problem) = self.respond_to(link, receipt).await {
+        if let Err(problem) = self.respond_to(connection, receipt).await {
             let why = problem.message();
             receipt.warnings.push(format!(
                 "cannot complete the verdict; the next sync does that: {why}"
@@ -106,11 +106,11 @@ impl<'a, S: Service> Watch<'a, S> {
         }
     }
 
-    async fn respond_to(&self, link: &mut S::Connection, receipt: &mut Receipt) -> Result<(), Problem> {
-        let session = &link.session().clone();
+    async fn respond_to(&self, connection: &mut S::Connection, receipt: &mut Receipt) -> Result<(), Problem> {
+        let session = &connection.session().clone();
         let mut seen = self.unless(self.record(session, |_, _| {})).await?;
         if receipt.follow_up.end == FollowUpEnd::Done {
-            return self.judge(link, seen).await.map(drop);
+            return self.judge(connection, seen).await.map(drop);
         }
         let mut commit = receipt.revision.clone();
         // One more than the attempts at a rollback, for the decision that follows them.
@@ -119,7 +119,7 @@ impl<'a, S: Service> Watch<'a, S> {
                 break;
             }
             commit.clone_from(&seen.ledger.current);
-            seen = self.judge(link, seen).await?;
+            seen = self.judge(connection, seen).await?;
             receipt.follow_up.rollback = seen.rollback.take();
         }
         let verdict = commit.as_ref().and_then(|commit| seen.ledger.verdict(commit));
@@ -135,7 +135,7 @@ impl<'a, S: Service> Watch<'a, S> {
     }
 
     /// Runs the check or the response that is due.
-    async fn judge(&self, link: &mut S::Connection, seen: WatchState) -> Result<WatchState, Problem> {
+    async fn judge(&self, connection: &mut S::Connection, seen: WatchState) -> Result<WatchState, Problem> {
         let due = seen
             .ledger
             .due(&seen.hosts, &self.rules, self.service.runtime().time());
@@ -143,15 +143,16 @@ impl<'a, S: Service> Watch<'a, S> {
             return Ok(seen);
         };
         match due {
-            WatchStep::CheckIn(Duration::ZERO) => Box::pin(self.run_check(link, &seen, verdict)).await,
+            WatchStep::CheckIn(Duration::ZERO) => Box::pin(self.run_check(connection, &seen, verdict)).await,
             WatchStep::Response(begun) => {
-                let (passed, loaded) = (seen.ledger.last_good(), seen.ledger.last_loaded());
+                let passed = seen.ledger.last_good();
+                let loaded = seen.ledger.last_loaded();
                 let target = match verdict.refusal() {
                     Some(RefusalResponse::Default) => loaded,
                     Some(RefusalResponse::Configured) => passed.or(loaded),
                     None => passed,
                 };
-                self.respond(link, (verdict, target), begun).await
+                self.respond(connection, verdict, target, begun).await
             }
             WatchStep::CheckIn(_) | WatchStep::Nothing => Ok(seen),
         }
@@ -159,7 +160,7 @@ impl<'a, S: Service> Watch<'a, S> {
 
     async fn run_check(
         &self,
-        link: &mut S::Connection,
+        connection: &mut S::Connection,
         seen: &WatchState,
         verdict: &Verdict,
     ) -> Result<WatchState, Problem> {
@@ -176,27 +177,28 @@ impl<'a, S: Service> Watch<'a, S> {
             return Err(Failure::interrupted().into());
         }
 
-        let differing = self.differing(link, seen, verdict).await;
+        let differing = self.differing(connection, seen, verdict).await;
         let note = |ledger: &mut Ledger, hosts: &HostsState| {
             // Otherwise another commit was deployed meanwhile, or another process has run this check.
             if ledger.current_verdict() == Some(verdict) && ledger.rechecked() == seen.ledger.rechecked() {
                 let result = result.as_ref().copied().map_err(String::as_str);
                 ledger.note_differences(differing.as_deref().map_err(Problem::message));
                 ledger.note_check(
-                    (result, self.service.runtime().since(began)),
+                    result,
+                    self.service.runtime().since(began),
                     hosts,
                     &self.rules,
                     self.service.runtime().time(),
                 );
             }
         };
-        self.unless(self.record(link.session(), note)).await
+        self.unless(self.record(connection.session(), note)).await
     }
 
     /// Returns the znodes that were written since the last pass and no longer hold the commit's values.
     async fn differing(
         &self,
-        link: &mut S::Connection,
+        connection: &mut S::Connection,
         seen: &WatchState,
         verdict: &Verdict,
     ) -> Result<Vec<String>, Problem> {
@@ -212,17 +214,18 @@ impl<'a, S: Service> Watch<'a, S> {
         let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
         let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
         if self
-            .unless(async { Ok(written.are_untouched(link.session()).await) })
+            .unless(async { Ok(written.are_untouched(connection.session()).await) })
             .await?
         {
             return Ok(Vec::new());
         }
         let task = Task::Compare(deployed, Some(subtree).filter(|it| !it.is_root()));
-        let (updates, cancel) = (&S::unread_updates(), self.cancel);
+        let updates = &S::unread_updates();
+        let cancel = self.cancel;
         let receipt = Box::pin(self.service.drive(
             task,
             &mut Run {
-                link,
+                connection,
                 updates,
                 cancel,
             },

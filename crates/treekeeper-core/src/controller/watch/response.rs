@@ -32,11 +32,12 @@ const LOCK_WAIT: Duration = Duration::from_secs(30);
 impl<S: Service> Watch<'_, S> {
     pub(super) async fn respond(
         &self,
-        link: &mut S::Connection,
-        (failed, last_good): (&Verdict, Option<&Revision>),
+        connection: &mut S::Connection,
+        failed: &Verdict,
+        last_good: Option<&Revision>,
         begun: u32,
     ) -> Result<WatchState, Problem> {
-        let session = &link.session().clone();
+        let session = &connection.session().clone();
         let is_default = failed.only_rolls_back();
         let on_failure = if is_default {
             OnFailure::Rollback
@@ -46,10 +47,10 @@ impl<S: Service> Watch<'_, S> {
         if on_failure == OnFailure::Rollback
             && last_good.is_none()
             && failed.refusal().is_some()
-            && let Some(number) = Box::pin(self.restore_first_sync(link, failed)).await
+            && let Some(number) = Box::pin(self.restore_first_sync(connection, failed)).await
         {
             let why = format!("it is the first commit, so backup {number} was restored instead");
-            return self.stop(link, failed, Some(&why)).await;
+            return self.stop(connection, failed, Some(&why)).await;
         }
 
         let target = match (on_failure, last_good) {
@@ -61,7 +62,7 @@ impl<S: Service> Watch<'_, S> {
         };
         let target = match target {
             Ok(target) => target,
-            Err(why) => return self.stop(link, failed, why).await,
+            Err(why) => return self.stop(connection, failed, why).await,
         };
         self.record(session, |ledger, _| ledger.begin_response()).await?;
         let receipt = self.roll_back(session, failed, target).await;
@@ -86,7 +87,7 @@ impl<S: Service> Watch<'_, S> {
                     && now.is_responding()
                     && (is_final || begun + 1 >= ROLLBACKS_MAX) =>
             {
-                self.stop(link, failed, Some(&ended.result)).await
+                self.stop(connection, failed, Some(&ended.result)).await
             }
             _ => Ok(seen),
         }
@@ -144,8 +145,8 @@ impl<S: Service> Watch<'_, S> {
     }
 
     /// Restores the backup of the failed commit if no other one was ever deployed, and returns its number.
-    async fn restore_first_sync(&self, link: &mut S::Connection, failed: &Verdict) -> Option<u64> {
-        let history = link.session().history().await.ok()?;
+    async fn restore_first_sync(&self, connection: &mut S::Connection, failed: &Verdict) -> Option<u64> {
+        let history = connection.session().history().await.ok()?;
         let mut deployments = history
             .iter()
             .filter(|it| it.entry.as_ref().map_or(true, |entry| entry.kind.is_deployment()));
@@ -154,27 +155,32 @@ impl<S: Service> Watch<'_, S> {
         };
         let backup = self
             .service
-            .read_backup(link.session(), first.number)
+            .read_backup(connection.session(), first.number)
             .await
             .ok()?;
 
         let mut run = Run {
-            link,
+            connection,
             updates: &S::unread_updates(),
             cancel: self.cancel,
         };
         let (receipt, _) = restore::run(self.service, backup, &mut run).await.ok()?;
         let ended = Conclusion::of_receipt(&receipt, Command::Edit, "Restored");
-        self.audit(link.session(), failed, ("restore", "automatic restore"), &ended)
-            .await;
+        self.audit(
+            connection.session(),
+            failed,
+            ("restore", "automatic restore"),
+            &ended,
+        )
+        .await;
         receipt.outcome.is_success().then_some(first.number)
     }
 
     /// Runs a rollback on a session of its own.
     async fn sync(&self, request: &SyncRequest, trigger: &Trigger) -> Result<Receipt, Problem> {
-        let mut link = self.unless(self.service.connect()).await?;
+        let mut connection = self.unless(self.service.connect()).await?;
         let mut run = Run {
-            link: &mut link,
+            connection: &mut connection,
             updates: &S::unread_updates(),
             cancel: self.cancel,
         };
@@ -188,17 +194,17 @@ impl<S: Service> Watch<'_, S> {
             .await),
             Err(problem) => Err(problem),
         };
-        link.close().await;
+        connection.close().await;
         receipt
     }
 
     async fn stop(
         &self,
-        link: &mut S::Connection,
+        connection: &mut S::Connection,
         failed: &Verdict,
         no_rollback: Option<&str>,
     ) -> Result<WatchState, Problem> {
-        let session = &link.session().clone();
+        let session = &connection.session().clone();
         // The reason of an earlier stop stays, and a rollback that nobody configured never ends in a stop.
         if !failed.only_rolls_back() && !self.record(session, |_, _| {}).await?.is_stopped {
             let why = no_rollback
@@ -213,7 +219,7 @@ impl<S: Service> Watch<'_, S> {
                 .service
                 .acting(&request, None)
                 .intervene(
-                    link,
+                    connection,
                     intervention::Command::Stop {
                         reason: Some(failed.sentence() + &why),
                     },

@@ -3,7 +3,7 @@
 use super::*;
 
 pub(super) fn own(facts: &mut Facts, member: usize) -> &mut Ledger {
-    Arc::make_mut(&mut facts.members[member].standing.ledger)
+    Arc::make_mut(&mut facts.members[member].health.ledger)
 }
 
 fn give_tree(facts: &mut Facts, member: usize, (digit, tree): (char, char)) {
@@ -15,21 +15,21 @@ fn share(facts: &mut Facts) {
     for place in 0..facts.members.len() {
         let member = facts.members[place].clone();
         own(facts, place).rejections = member
-            .standing
+            .health
             .ledger
             .with_shared(&member.name, &facts.to_share(&member));
     }
 }
 
 fn forget(facts: &mut Facts, member: usize) {
-    facts.members[member].standing = ClusterHealth::default();
+    facts.members[member].health = ClusterHealth::default();
     facts.members[member].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
 }
 
 fn held_back(facts: &Facts, stage: usize, cluster: &str) -> String {
     let held = facts.decide(stage, at(0)).outlook(cluster).held_back;
     held.iter()
-        .filter_map(|aim| aim.wait.as_ref())
+        .filter_map(|target| target.wait.as_ref())
         .map(Wait::to_string)
         .collect()
 }
@@ -75,14 +75,14 @@ fn a_commit_with_a_failed_tree_waits_for_the_comparison_and_then_for_a_promotion
 fn a_stop_during_a_watch_holds_the_commit_and_its_tree() {
     let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
     give_tree(&mut facts, 0, ('3', '2'));
-    facts.members[0].standing.trouble = Some((ClusterBlocker::Stopped, String::new()));
+    facts.members[0].health.trouble = Some((ClusterBlocker::Stopped, String::new()));
     for second in [0, 9_000] {
         assert_eq!(
             aims(&facts, second),
             "dev-2: 2, but dev-1 was stopped before it passed there"
         );
     }
-    facts.members[0].standing.trouble = None;
+    facts.members[0].health.trouble = None;
     assert_eq!(aims(&facts, 0), "dev-2: 2");
 }
 
@@ -109,11 +109,11 @@ fn a_revert_ends_the_soak_even_if_the_reverted_commit_passes_afterwards() {
 #[test]
 fn an_error_in_the_files_of_one_cluster_lets_the_fix_start_at_once() {
     let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
-    own(&mut facts, 1).note_files(("dev-2", &commit('2')), Some("a.zk:1: bad"), at(0));
+    own(&mut facts, 1).note_files("dev-2", &commit('2'), Some("a.zk:1: bad"), at(0));
     assert_eq!(aims(&facts, 0), "dev-1: 3; dev-2: 3");
     facts.branch = Arc::new(Branch::new(vec![commit('2'), commit('1')]));
     assert_eq!(aims(&facts, 0), "dev-2: 2, but it failed in dev-2: a.zk:1: bad");
-    own(&mut facts, 1).note_files(("dev-2", &commit('2')), None, at(0));
+    own(&mut facts, 1).note_files("dev-2", &commit('2'), None, at(0));
     assert_eq!(aims(&facts, 0), "dev-2: 2");
 }
 

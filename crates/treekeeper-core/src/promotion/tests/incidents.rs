@@ -63,7 +63,7 @@ fn a_stopped_cluster_follows_a_failure_once_it_is_resumed() {
         facts.failure_to_follow(&facts.members[1]).unwrap().cluster,
         "prod-2"
     );
-    facts.members[1].standing.trouble = Some((ClusterBlocker::Stopped, String::new()));
+    facts.members[1].health.trouble = Some((ClusterBlocker::Stopped, String::new()));
     assert_eq!(facts.failure_to_follow(&facts.members[1]), None);
 }
 
@@ -88,7 +88,7 @@ fn unreadable_stops_hold_the_other_clusters_even_after_a_promotion_or_an_interru
     let expected = |next| format!("dev-1: 3, {held}; prod-1: {next}, {held}; prod-2: {next}");
     assert_eq!(aims(&facts, 0), expected(2));
     grant(&mut facts, Grant::Promote, '3').unwrap();
-    facts.members[0].standing.applying = Some(commit('3'));
+    facts.members[0].health.applying = Some(commit('3'));
     assert_eq!(aims(&facts, 60), expected(3));
     facts.members[2].note_stops(&Observed::Known(Pauses::default()));
     assert!(aims(&facts, 60).starts_with("dev-1: 3; prod-1: 3; prod-2: 3, but"));

@@ -140,10 +140,8 @@ impl CaptureReport {
             )
         };
         let verb = if self.dry_run { "Would capture" } else { "Captured" };
-        let (znodes, files) = (
-            counted(self.captured.len(), "znode"),
-            counted(self.files.len(), "file"),
-        );
+        let znodes = counted(self.captured.len(), "znode");
+        let files = counted(self.files.len(), "file");
         self.captured.iter().map(line).collect::<String>() + &format!("{verb} {znodes} in {files}.\n")
     }
 

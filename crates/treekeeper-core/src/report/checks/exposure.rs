@@ -58,7 +58,8 @@ impl Exposure {
         tree: &LiveTree,
         start: NodeId,
         acls: &BTreeMap<ZnodePath, Acl>,
-        (secret_names, decrypted): (&SecretNames, &SecretPaths),
+        secret_names: &SecretNames,
+        decrypted: &SecretPaths,
     ) -> Exposure {
         let anyone = |path: &ZnodePath| acls.get(path).map_or(0, Acl::anonymous_permissions);
         let nodes: Vec<(NodeId, ZnodePath)> = tree.walk_from(start).map(|id| (id, tree.path(id))).collect();
@@ -76,7 +77,8 @@ impl Exposure {
         };
         let mut groups: BTreeMap<&ZnodePath, usize> = BTreeMap::new();
         for (id, path) in &nodes {
-            let (node, granted) = (tree.content(*id), anyone(path));
+            let node = tree.content(*id);
+            let granted = anyone(path);
             if node.is_unread() || !acls.contains_key(path) {
                 found.unreadable.push(path.as_str().to_owned());
             } else if granted & READ != 0

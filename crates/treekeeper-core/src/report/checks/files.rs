@@ -53,7 +53,8 @@ impl ValidationReport {
             0 => String::new(),
             mounts => format!("{}, ", counted(mounts, "mount")),
         };
-        let (files, znodes) = (counted(self.files, "file"), counted(self.znodes, "znode"));
+        let files = counted(self.files, "file");
+        let znodes = counted(self.znodes, "znode");
         if self.files == 0 && self.mounts > 0 {
             return format!("{mounts}{znodes}");
         }

@@ -72,7 +72,8 @@ impl HardeningReport {
             };
             (area, (hardening.acl(area), report))
         });
-        let (mut areas, mut differing) = (BTreeMap::from(areas), Vec::new());
+        let mut areas = BTreeMap::from(areas);
+        let mut differing = Vec::new();
         for (path, area, live) in znodes {
             let Some((wanted, report)) = areas.get_mut(&area) else {
                 continue;
@@ -176,10 +177,8 @@ impl HardeningReport {
 
     /// Returns the result in one sentence.
     pub fn summary(&self) -> String {
-        let (missing, differing) = (
-            counted(self.missing.len(), "znode"),
-            counted(self.differing.len(), "ACL"),
-        );
+        let missing = counted(self.missing.len(), "znode");
+        let differing = counted(self.differing.len(), "ACL");
         match self.changed {
             None if !self.is_hardened() => {
                 format!("Not hardened: {missing} to create, {differing} to change.")

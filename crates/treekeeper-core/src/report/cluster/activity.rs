@@ -66,7 +66,8 @@ impl ActivityReport {
         let line = |activity: &Activity| {
             let by = activity.by.as_ref().map(|by| format!(" (by {by})"));
             let by = by.unwrap_or_default();
-            let (at, kind) = (&activity.at, activity.kind.into_str());
+            let at = &activity.at;
+            let kind = activity.kind.into_str();
             let line = format!("{at}  {kind:<13}  {}{by}", activity.text);
             printable(&line).into_owned() + "\n"
         };

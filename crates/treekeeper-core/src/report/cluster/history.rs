@@ -241,7 +241,10 @@ impl KnownDeployment {
 
     /// Returns the heading above the changes, which describes the deployment, its actor and its time.
     pub fn title(&self) -> String {
-        let (commit, by, at, kind) = (&self.commit, &self.by, &self.at, self.kind_text());
+        let commit = &self.commit;
+        let by = &self.by;
+        let at = &self.at;
+        let kind = self.kind_text();
         let text = if self.is_deployment() {
             format!("{commit:.12}, deployed by {by} at {at} ({kind})")
         } else {
@@ -291,14 +294,16 @@ impl KnownDeployment {
 
     /// Returns the lines about the backup; safe to print.
     fn backup_lines(&self) -> Vec<String> {
-        let (number, znodes) = (self.number, counted(self.saved, "znode"));
+        let number = self.number;
+        let znodes = counted(self.saved, "znode");
         let head = match (self.saved, self.backup.is_empty()) {
             (0, _) => return Vec::new(),
             (_, true) => format!("Its backup of {znodes} is no longer stored."),
             (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` restores:"),
         };
         let lines = self.backup.iter().map(|it| {
-            let (path, bytes) = (printable(&it.path), counted(it.bytes, "byte"));
+            let path = printable(&it.path);
+            let bytes = counted(it.bytes, "byte");
             let bytes = if it.acl { "ACL" } else { &bytes };
             format!("  {} {path} ({bytes})", if it.deleted { '-' } else { '~' })
         });

@@ -161,7 +161,9 @@ impl HostsReport {
                 .max()
                 .unwrap_or(0)
         };
-        let (name, role, version) = (width(0), width(1), width(2));
+        let name = width(0);
+        let role = width(1);
+        let version = width(2);
         for row in &rows {
             let line = format!(
                 "{:name$}  {:role$}  {:version$}  {}",

@@ -286,7 +286,8 @@ impl ReadingReport {
         subjects: &Subjects,
         now: Timestamp,
     ) -> Vec<String> {
-        let (cluster, mut lines) = (&self.observation.cluster, Vec::new());
+        let cluster = &self.observation.cluster;
+        let mut lines = Vec::new();
         lines.extend(
             self.after_sync
                 .sentences()
@@ -449,7 +450,8 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
             "applying  {to}, {} of {} batches applied",
             state.step, state.steps
         ));
-        let (by, at) = (plain(&state.by), plain(&state.at));
+        let by = plain(&state.by);
+        let at = plain(&state.at);
         lines.push(format!("          started by {by} at {at}"));
     }
     let seen = state.seen.as_ref();

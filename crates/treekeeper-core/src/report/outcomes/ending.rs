@@ -176,7 +176,8 @@ impl Ending {
             } else {
                 OutcomeWord::Failed
             };
-            (ending.reasons, ending.codes) = (vec![why.to_owned()], vec![code]);
+            ending.reasons = vec![why.to_owned()];
+            ending.codes = vec![code];
         }
         let warnings = follow_up::errors(receipt)
             .into_iter()

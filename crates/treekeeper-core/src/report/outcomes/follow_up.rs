@@ -22,7 +22,8 @@ pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
         .iter()
         .filter(|it| !it.automatic && receipt.outcome.is_success());
     manual.map(move |it| {
-        let (configset, collections) = (printable(&it.configset), named(&it.collections));
+        let configset = printable(&it.configset);
+        let collections = named(&it.collections);
         format!("changes in {configset} take effect when Solr reloads {collections}{how}")
     })
 }

@@ -102,7 +102,8 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
         .iter()
         .filter(|orphan| orphan.stays != OrphanReason::Protected);
     let reasons = shown.filter_map(|orphan| {
-        let (path, reason) = (path(orphan), orphan.stays.reason()?);
+        let path = path(orphan);
+        let reason = orphan.stays.reason()?;
         Some(format!(
             "note: {path} is no longer in the files, but is kept: {reason}"
         ))
@@ -196,7 +197,8 @@ pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
 
 /// Returns the sentence that a commit leaves the tree as deployed, if it does.
 pub fn same_tree(receipt: &Receipt) -> Option<String> {
-    let (deployed, revision) = (receipt.stays_at.as_ref()?, receipt.revision.as_ref()?);
+    let deployed = receipt.stays_at.as_ref()?;
+    let revision = receipt.revision.as_ref()?;
     receipt.outcome.is_success().then(|| {
         format!(
             "{revision:.12} has the same tree as the deployed commit {deployed:.12}, so the \

@@ -49,7 +49,8 @@ impl MaskedPlan {
 
     /// Returns the messages after the plan; `quiet` leaves out the summaries.
     pub fn messages(&self, is_text: bool, quiet: bool) -> Vec<Line> {
-        let (receipt, command) = (&self.receipt, self.command());
+        let receipt = &self.receipt;
+        let command = self.command();
         let mut lines = Vec::new();
         match self.kind {
             PlanKind::Run(_) => {
@@ -89,7 +90,8 @@ impl MaskedPlan {
 
     /// Returns the exit code; with `exit_code`, 2 if anything differs.
     pub fn exit(&self, exit_code: bool) -> Exit {
-        let (receipt, is_drift) = (&self.receipt, self.kind == PlanKind::Drift);
+        let receipt = &self.receipt;
+        let is_drift = self.kind == PlanKind::Drift;
         let is_judged = self.is_checked || self.kind == PlanKind::Run(Command::Rollback);
         let differs = if is_drift {
             self.plan.has_differences()

@@ -213,8 +213,9 @@ impl FleetReport {
             } in &stage.clusters
             {
                 let commit = commit.as_ref().map_or("-", Revision::as_str);
-                let (state, sync, health) =
-                    (state.into_str(), sync.status.into_str(), health.status.into_str());
+                let state = state.into_str();
+                let sync = sync.status.into_str();
+                let health = health.status.into_str();
                 lines.push(format!(
                     "  {name:width$}  {state:11}  {commit:12.12}  {sync:11}  {health}"
                 ));
@@ -238,10 +239,11 @@ impl ClusterReport {
     /// Returns the cell of a cluster: the most troubled aspect of its status, or its next commit.
     fn of(member: &Member, view: Option<&StageView>, status: &ClusterStatus) -> ClusterReport {
         use ClusterCondition as Is;
-        let (sync, health) = (status.sync.clone(), status.health.clone());
+        let sync = status.sync.clone();
+        let health = status.health.clone();
         let (of_sync, of_health) = ClusterCondition::of(status);
         let of_standing = member
-            .standing
+            .health
             .trouble
             .clone()
             .and_then(|(trouble, why)| match trouble {
@@ -258,7 +260,7 @@ impl ClusterReport {
                 | ClusterBlocker::Unknown
                 | ClusterBlocker::Converging => None,
             });
-        let aim = view.and_then(|view| view.decision.aims.get(&member.name).cloned());
+        let target = view.and_then(|view| view.decision.targets.get(&member.name).cloned());
         let rejection_warning = view
             .zip(member.current().filter(|it| {
                 !member
@@ -266,7 +268,7 @@ impl ClusterReport {
                     .is_some_and(|it| it.state == VerdictState::Failed)
             }))
             .and_then(|(view, commit)| view.rejection_warning(commit));
-        let next = aim.map(|SyncTarget { commit, wait }| match wait {
+        let next = target.map(|SyncTarget { commit, wait }| match wait {
             Some(wait) => (Is::Waiting, format!("{commit:.12} is next, but {wait}")),
             None => (Is::Pending, format!("{commit:.12} is not deployed yet")),
         });
@@ -367,20 +369,20 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
     };
     let is_open = |cluster: &&ClusterReport| {
         let member = facts.member(&cluster.name).zip(decision.commit.as_ref());
-        let is_unapproved = |aim: &SyncTarget| matches!(aim.wait, Some(Wait::Approval { .. }));
+        let is_unapproved = |target: &SyncTarget| matches!(target.wait, Some(Wait::Approval { .. }));
         let has_rejected = |member: &Member| {
             member
-                .standing
+                .health
                 .ledger
                 .current_verdict()
                 .is_some_and(|it| it.is_rejected())
         };
         member.is_some_and(|(member, commit)| {
             let lacks_approval = member.current() != Some(commit)
-                && decision.aims.get(&member.name).is_some_and(is_unapproved);
+                && decision.targets.get(&member.name).is_some_and(is_unapproved);
             !member.has_passed(commit)
                 && !lacks_approval
-                && (decision.aims.contains_key(&member.name) || !has_rejected(member))
+                && (decision.targets.contains_key(&member.name) || !has_rejected(member))
         }) || matches!(
             cluster.state,
             ClusterCondition::Unreachable | ClusterCondition::Ungated
@@ -415,7 +417,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
 
 /// Returns the sentence about a cluster whose commit did not pass the gates of its stage.
 fn ungated(member: &Member) -> Option<String> {
-    let verdict = member.standing.ledger.current_verdict();
+    let verdict = member.health.ledger.current_verdict();
     let commit = &verdict
         .filter(|it| it.outside_stages && member.stage.is_some())?
         .commit;

@@ -89,10 +89,8 @@ impl FleetActionReport {
             .map_or("--all".to_owned(), |it| format!("--stage {}", printable(it)));
         let is = |kind: ActionKind| action == kind.name();
         if !failed.is_empty() {
-            let (names, all) = (
-                listed(&failed, NAMED_MAX),
-                counted(self.clusters.len(), "cluster"),
-            );
+            let names = listed(&failed, NAMED_MAX);
+            let all = counted(self.clusters.len(), "cluster");
             lines.push(Line::Problem {
                 word: Word::Error,
                 code: None,

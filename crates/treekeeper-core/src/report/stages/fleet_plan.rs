@@ -137,7 +137,8 @@ impl FleetPlan {
 
 impl PlanGroup {
     fn of(name: &str, planned: Result<&MaskedPlan, Failure>) -> PlanGroup {
-        let (clusters, mut text) = (vec![name.to_owned()], String::new());
+        let clusters = vec![name.to_owned()];
+        let mut text = String::new();
         let plan = match planned {
             Ok(plan) => plan,
             Err(failure) => {
@@ -152,10 +153,8 @@ impl PlanGroup {
                 };
             }
         };
-        let (ending, is_planned) = (
-            plan.ending(),
-            plan.summary().is_some() && plan.failure().is_none(),
-        );
+        let ending = plan.ending();
+        let is_planned = plan.summary().is_some() && plan.failure().is_none();
         if is_planned {
             // Writing to a string cannot fail.
             let _ = plan.write_text(&mut text, crate::plan::Style::Plain, false);

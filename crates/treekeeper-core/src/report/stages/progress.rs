@@ -188,7 +188,7 @@ impl StageProgress {
                 Some(verdict) => of_verdict(member, verdict),
                 None => {
                     let wait = view.wait(member, commit);
-                    let found = without_verdict(facts, (member, commit), wait.as_ref(), is_skipped);
+                    let found = without_verdict(facts, member, commit, wait.as_ref(), is_skipped);
                     needs_approval |=
                         matches!(wait, Some(Wait::Approval { .. })) && found.0 != CommitState::Superseded;
                     found
@@ -265,7 +265,7 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
             .sentence()
             .replacen(&format!("{:.12}", verdict.commit), "it", 1)
     };
-    match (verdict.state, &member.unavailable, &member.standing.trouble) {
+    match (verdict.state, &member.unavailable, &member.health.trouble) {
         // The commit may have been rolled back since the record was last read.
         (VerdictState::Passed, Some(cause @ Unavailable::Unreadable(_)), _) => of_unavailable(cause),
         (VerdictState::Passed, ..) => (CommitState::Passed, String::new()),
@@ -275,8 +275,8 @@ fn of_verdict(member: &Member, verdict: &Verdict) -> (CommitState, String) {
         (_, Some(cause), _) => of_unavailable(cause),
         (_, _, Some((ClusterBlocker::Unknown, why))) => (CommitState::Unknown, why.clone()),
         (_, _, Some((ClusterBlocker::Stopped, why))) => (CommitState::Stopped, why.clone()),
-        _ if member.standing.is_deploying => (CommitState::Deploying, "its sync is running".to_owned()),
-        _ => of_lag(member.standing.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
+        _ if member.health.is_deploying => (CommitState::Deploying, "its sync is running".to_owned()),
+        _ => of_lag(member.health.lag.as_ref()).unwrap_or_else(|| (CommitState::Soaking, sentence())),
     }
 }
 
@@ -297,7 +297,8 @@ fn of_lag(blocker: Option<&(ClusterBlocker, String)>) -> Option<(CommitState, St
 
 fn without_verdict(
     facts: &Facts,
-    (member, commit): (&Member, &Revision),
+    member: &Member,
+    commit: &Revision,
     wait: Option<&Wait>,
     is_skipped: bool,
 ) -> (CommitState, String) {
@@ -333,7 +334,7 @@ fn without_verdict(
         (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
         _ => {}
     }
-    match (&member.unavailable, &member.standing.trouble, wait) {
+    match (&member.unavailable, &member.health.trouble, wait) {
         (_, Some((ClusterBlocker::Stopped, why)), _) if member.unavailable.is_none() => {
             (CommitState::Stopped, why.clone())
         }

@@ -147,7 +147,8 @@ impl ClusterStatus {
     /// Returns the status that follows from these observations.
     pub fn of(known: &Observations) -> ClusterStatus {
         let (sync, health, state) = parts::judge(known);
-        let (look, newest) = (known.obstacle(), known.newest.as_ref());
+        let poll = known.obstacle();
+        let newest = known.newest.as_ref();
         let target = newest.map(|newest| newest.commit.clone());
         let (mut cluster, observed_at) = known.cluster.clone().unzip();
 
@@ -161,13 +162,13 @@ impl ClusterStatus {
             for held in &known.held_back {
                 failed.respect(&held.commit, &held.wait);
             }
-            if let Some(blockers) = look.and_then(|look| look.blockers.as_ref()) {
+            if let Some(blockers) = poll.and_then(|poll| poll.blockers.as_ref()) {
                 failed.respect_blockers(Command::Sync, blockers);
             }
             failed.respect_blockers(Command::Rollback, &known.rollback_blockers);
         }
 
-        let blockers = look.map(|look| look.reasons.clone()).unwrap_or_default();
+        let blockers = poll.map(|poll| poll.reasons.clone()).unwrap_or_default();
         ClusterStatus {
             schema: SCHEMA,
             state,
@@ -180,8 +181,8 @@ impl ClusterStatus {
             reading: cluster.clone().map(Arc::new),
             commit: cluster.as_ref().and_then(|cluster| cluster.commit.clone()),
             failed_deploy,
-            hints: look.map(|look| look.hints.clone()).unwrap_or_default(),
-            conflicts: look.and_then(|look| look.conflicts.clone()),
+            hints: poll.map(|poll| poll.hints.clone()).unwrap_or_default(),
+            conflicts: poll.and_then(|poll| poll.conflicts.clone()),
             target,
             observed: ObservationTimes {
                 cluster: observed_at.clone(),
@@ -210,17 +211,17 @@ impl ClusterStatus {
             },
             contested: known.contested.clone(),
             blockers,
-            codes: look.map(|look| look.codes.clone()).unwrap_or_default(),
+            codes: poll.map(|poll| poll.codes.clone()).unwrap_or_default(),
             missing: cluster
                 .as_ref()
                 .map(|cluster| cluster.missing.clone())
                 .unwrap_or_default(),
             rollout: cluster.as_ref().and_then(|cluster| cluster.rollout.clone()),
             times: Times::of(newest.map(|newest| newest.seen_at.clone()), cluster.as_ref()),
-            waits_for_hosts: look.is_some_and(|look| look.waits_for_hosts),
+            waits_for_hosts: poll.is_some_and(|poll| poll.waits_for_hosts),
             hosts_unknown: cluster.as_ref().and_then(|cluster| cluster.hosts_unknown.clone()),
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
-            is_leader: !known.is_standby && known.away.is_none(),
+            is_leader: !known.is_standby && known.outage.is_none(),
             leader: known.leader.clone(),
             pauses: known.pauses().to_vec(),
             git_stale_since: known.git_failure.clone().map(|(since, _)| since),

@@ -21,7 +21,7 @@ pub struct Observations {
     /// The cluster, and when it was read; RFC 3339.
     pub cluster: Option<(ReadingReport, String)>,
     /// The outcome of the last poll of the newest commit.
-    pub look: Option<Ending>,
+    pub poll: Option<Ending>,
     /// The newest commit, as git last reported it.
     pub newest: Option<Newest>,
     /// When git last responded, if polls use the result of a shared fetch; RFC 3339.
@@ -55,7 +55,7 @@ pub struct Observations {
     /// Whether a command made these observations, so that no further observation is due.
     pub is_complete: bool,
     /// Why the cluster can't be read now.
-    pub away: Option<String>,
+    pub outage: Option<String>,
     /// Whether another replica leads.
     pub is_standby: bool,
     /// The leader; safe to print.
@@ -153,28 +153,29 @@ impl Observations {
     /// Records the commit of a poll that is still running. The last poll's result for another commit becomes obsolete.
     pub fn note_fetched(&mut self, commit: &str, at: &str) {
         if self.newest.as_ref().is_none_or(|newest| newest.commit != commit) {
-            (self.look, self.behind) = (None, None);
+            self.poll = None;
+            self.behind = None;
         }
         self.note_newest(commit, at);
     }
 
     /// Records the outcome of a poll of the newest commit.
-    pub fn record_poll(&mut self, look: Ending, at: &str) {
-        if let Some(commit) = &look.commit {
+    pub fn record_poll(&mut self, poll: Ending, at: &str) {
+        if let Some(commit) = &poll.commit {
             self.note_newest(commit, at);
             self.newest
                 .iter_mut()
-                .for_each(|newest| newest.stays_at.clone_from(&look.stays_at));
+                .for_each(|newest| newest.stays_at.clone_from(&poll.stays_at));
         }
-        self.look = Some(look);
+        self.poll = Some(poll);
     }
 
     /// Returns the outcome of the last poll if it was not a success and its reasons still apply, as far as the cluster
     /// shows.
     pub fn obstacle(&self) -> Option<&Ending> {
-        let look = self.look.as_ref().filter(|look| !look.reasons.is_empty())?;
+        let poll = self.poll.as_ref().filter(|poll| !poll.reasons.is_empty())?;
         let Some((cluster, _)) = &self.cluster else {
-            return Some(look);
+            return Some(poll);
         };
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !cluster.stopped,
@@ -183,7 +184,7 @@ impl Observations {
             Code::LOCK_HELD => cluster.holder.is_none() && cluster.denied.is_empty(),
             _ => false,
         };
-        (look.codes.is_empty() || !look.codes.iter().all(is_gone)).then_some(look)
+        (poll.codes.is_empty() || !poll.codes.iter().all(is_gone)).then_some(poll)
     }
 
     /// Returns the active pauses of automatic syncs and self-healing, as far as they are known.
@@ -201,16 +202,16 @@ impl Observations {
         let unapproved = outlook
             .next
             .as_ref()
-            .filter(|aim| matches!(aim.wait, Some(Wait::Approval { .. })));
-        self.unapproved = unapproved.map(|aim| aim.commit.clone());
+            .filter(|target| matches!(target.wait, Some(Wait::Approval { .. })));
+        self.unapproved = unapproved.map(|target| target.commit.clone());
         let released = outlook.next.as_ref().filter(|next| next.wait.is_none());
         self.released = released.map(|next| next.commit.clone());
         self.stage_news.clone_from(&outlook.news);
-        let held = |aim: &SyncTarget| {
+        let held = |target: &SyncTarget| {
             Some(HeldBack {
-                commit: aim.commit.clone(),
-                reason: aim.wait.as_ref()?.to_string(),
-                wait: aim.wait.clone()?,
+                commit: target.commit.clone(),
+                reason: target.wait.as_ref()?.to_string(),
+                wait: target.wait.clone()?,
             })
         };
         self.held_back = outlook

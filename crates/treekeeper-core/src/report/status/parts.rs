@@ -161,8 +161,8 @@ pub enum Condition {
 
 /// Returns the sync status, the health, and the condition that summarizes both.
 pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
-    let Some(reading) = known.reading().filter(|_| known.away.is_none()) else {
-        let (sync, health, condition) = match known.away {
+    let Some(reading) = known.reading().filter(|_| known.outage.is_none()) else {
+        let (sync, health, condition) = match known.outage {
             Some(_) => (
                 SyncReason::Unreachable,
                 HealthReason::Unreachable,
@@ -175,7 +175,7 @@ pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
             ),
         };
         let why = known
-            .away
+            .outage
             .clone()
             .unwrap_or("the cluster has not been read yet".to_owned());
         return (
@@ -229,13 +229,14 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
         .map_or("the newest commit".to_owned(), |newest| {
             short_version(&newest.commit)
         });
-    let (look, is_behind) = (known.obstacle(), known.is_behind());
-    let has = |code: Code| look.is_some_and(|look| look.codes.contains(&code));
-    let why = look.and_then(|look| look.reasons.first());
-    let is_blocked = look.is_some_and(|look| match look.outcome {
-        OutcomeWord::Refused => is_behind || look.codes != [Code::STOPPED],
+    let poll = known.obstacle();
+    let is_behind = known.is_behind();
+    let has = |code: Code| poll.is_some_and(|poll| poll.codes.contains(&code));
+    let why = poll.and_then(|poll| poll.reasons.first());
+    let is_blocked = poll.is_some_and(|poll| match poll.outcome {
+        OutcomeWord::Refused => is_behind || poll.codes != [Code::STOPPED],
         OutcomeWord::Planned => is_behind,
-        _ => look.needs_another_commit,
+        _ => poll.needs_another_commit,
     });
     Some(match why {
         _ if reading.is_broken() => (
@@ -267,7 +268,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
             SyncReason::Pending,
             format!("{target} is not deployed yet: {why}"),
         ),
-        None if is_behind && known.look.is_none() => {
+        None if is_behind && known.poll.is_none() => {
             (SyncReason::Pending, format!("{target} is not deployed yet"))
         }
         None if is_behind => (
@@ -288,7 +289,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
 /// Returns why the tree is not known to be that of the commit, or which later commit is held back.
 fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReason, String)> {
     // If git has been unreachable since the start, the desired tree is unknown.
-    let is_due = known.look.is_none() || known.is_unverified || reading.commit.is_none();
+    let is_due = known.poll.is_none() || known.is_unverified || reading.commit.is_none();
     Some(match &reading.drift {
         drift if drift.is_found() => (
             SyncReason::Drifted,
@@ -320,7 +321,8 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
 }
 
 fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(HealthReason, String)> {
-    let (steps, verdict) = (&reading.after_sync, reading.verdict.as_ref());
+    let steps = &reading.after_sync;
+    let verdict = reading.verdict.as_ref();
     let in_state = |state: VerdictState| verdict.filter(|it| it.state == state).map(Verdict::sentence);
     let failure = reading
         .failure()

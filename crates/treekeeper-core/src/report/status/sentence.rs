@@ -13,7 +13,7 @@ pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift 
 
 /// Returns the cluster's own sentence, or the one about its most serious fault.
 pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus) -> String {
-    if let Some(why) = &known.away {
+    if let Some(why) = &known.outage {
         let last = known
             .cluster
             .as_ref()
@@ -26,11 +26,12 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
     if let Some(sentence) = of_deployment(cluster, state) {
         return sentence;
     }
-    let (own, message) = (&cluster.status, &sync.message);
+    let own = &cluster.status;
+    let message = &sync.message;
     if let (Condition::Unknown, false, Some(why)) = (state, cluster.is_broken(), known.unread()) {
         return format!("The health is unknown: {why}.");
     }
-    match (state, known.obstacle().and_then(|look| look.reasons.first())) {
+    match (state, known.obstacle().and_then(|poll| poll.reasons.first())) {
         (Condition::Observing, _) if known.newest.is_some() => {
             format!("{own} The tree is being compared with the deployed commit.")
         }

@@ -63,7 +63,7 @@ fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
             ),
             String::new(),
         )),
-        look: Some(look("", Outcome::Failed(Failure::new("git is away")))),
+        poll: Some(look("", Outcome::Failed(Failure::new("git is away")))),
         ..Observations::default()
     };
     insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
@@ -74,13 +74,13 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     let deployed = format!("\"{DEPLOYED}\"");
     let mut known = Observations::default();
     insta::assert_snapshot!(said(&known), @"observing: The daemon is starting.");
-    known.away = Some("no server answers".to_owned());
+    known.outage = Some("no server answers".to_owned());
     insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
     known.cluster = cluster(&deployed, drift(0));
     known.record_poll(look(DEPLOYED, Outcome::InSync), "");
     assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
     assert!(!ClusterStatus::of(&known).is_leader);
-    known.away = None;
+    known.outage = None;
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
@@ -95,10 +95,10 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
         ..Receipt::default()
     };
     known.cluster = cluster(&deployed, drift(0));
-    let failed = known.look.clone();
+    let failed = known.poll.clone();
     known.record_poll(Ending::of(&unchanged), "");
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
-    (known.look, known.is_stalled) = (failed, true);
+    (known.poll, known.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
     insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");

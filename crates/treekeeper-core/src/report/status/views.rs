@@ -141,7 +141,8 @@ impl ClusterStatus {
         let Some(reading) = self.reading.as_ref().filter(|_| self.unreachable().is_none()) else {
             return Finding::unknown(&self.health.message);
         };
-        let (found, health) = (monitor::cluster(reading.reading(), now), &self.health);
+        let found = monitor::cluster(reading.reading(), now);
+        let health = &self.health;
         let found = match health.reason {
             // The level of a host's failure grows with the time that the host is late.
             Some(HealthReason::Failed) if !reading.is_unhealthy() => {

@@ -43,7 +43,8 @@ impl ClusterCondition {
     /// Returns the states that the sync status and the health of a cluster call for.
     pub(crate) fn of(status: &ClusterStatus) -> (Option<ClusterCondition>, Option<ClusterCondition>) {
         use ClusterCondition as Is;
-        let (sync, health) = (&status.sync, &status.health);
+        let sync = &status.sync;
+        let health = &status.health;
         let of_sync = sync.reason.and_then(|reason| match reason {
             SyncReason::Unreachable => Some(Is::Unreachable),
             SyncReason::Blocked if status.waits_for_hosts => Some(Is::Converging),

@@ -227,7 +227,8 @@ impl RecentDeliveries {
 
     fn wrong(&mut self) -> HookOutcome {
         if self.wrong_since.elapsed() >= Duration::from_secs(60) {
-            (self.wrong, self.wrong_since) = (0, Instant::now());
+            self.wrong = 0;
+            self.wrong_since = Instant::now();
         }
         self.wrong = self.wrong.saturating_add(1);
         if self.wrong > WRONG_A_MINUTE {
@@ -256,15 +257,15 @@ impl RecentDeliveries {
 /// Triggers a fetch if the request is signed and may concern the followed branch. A signed request always gets 202,
 /// because forges disable webhooks that fail.
 pub(super) async fn receive(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     headers: HeaderMap,
     body: Body,
 ) -> Response {
-    let mut verifier = site.hooks.verifier(&headers, Timestamp::now().as_second());
+    let mut verifier = context.hooks.verifier(&headers, Timestamp::now().as_second());
     let kept = match read(body, &mut verifier).await {
         Ok(kept) => kept,
         Err(refusal) => {
-            site.log_refusal(refusal);
+            context.log_refusal(refusal);
             let status = if refusal == Refusal::TooLarge {
                 StatusCode::PAYLOAD_TOO_LARGE
             } else {
@@ -275,14 +276,14 @@ pub(super) async fn receive(
     };
     let verified = verifier.verify();
     match verified {
-        Ok(()) => site.hooks.seen().logged.clear(),
-        Err(refusal) => site.log_refusal(refusal),
+        Ok(()) => context.hooks.seen().logged.clear(),
+        Err(refusal) => context.log_refusal(refusal),
     }
-    let verdict = site.hooks.conclude(&headers, verified.is_ok(), &kept);
+    let verdict = context.hooks.conclude(&headers, verified.is_ok(), &kept);
     if verdict == HookOutcome::Accepted {
-        site.fleet.hook();
-        if site.hooks.seen().is_worth_a_note() {
-            site.fleet.note(&Note::new(
+        context.fleet.hook();
+        if context.hooks.seen().is_worth_a_note() {
+            context.fleet.note(&Note::new(
                 ActivityKind::Hook,
                 "Webhook received; fetching the branch.",
             ));
@@ -293,7 +294,9 @@ pub(super) async fn receive(
 
 /// Passes a body to the verifier, and returns its beginning.
 async fn read(body: Body, verifier: &mut Verifier) -> Result<Vec<u8>, Refusal> {
-    let (mut parts, mut kept, mut bytes) = (body.into_data_stream(), Vec::new(), 0);
+    let mut parts = body.into_data_stream();
+    let mut kept = Vec::new();
+    let mut bytes = 0;
     while let Some(part) = timeout(SILENT_MAX, parts.next())
         .await
         .map_err(|_| Refusal::Incomplete)?

@@ -46,7 +46,8 @@ impl Followed {
         let Ok(push) = serde_json::from_slice::<Push>(body) else {
             return PushTarget::Followed;
         };
-        let (paths, branches) = (push.paths(), push.references());
+        let paths = push.paths();
+        let branches = push.references();
         let is_at = |it: &&Followed| paths.is_empty() || paths.iter().any(|path| it.is_at(path));
         let followed: Vec<&Followed> = self.others.iter().chain([self]).filter(is_at).collect();
         if followed.is_empty() {

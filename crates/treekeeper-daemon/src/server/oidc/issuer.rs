@@ -140,7 +140,8 @@ impl Issuer {
         );
         let endpoints: Endpoints = request(Method::GET, &discovery, HeaderMap::new(), String::new()).await?;
         if endpoints.issuer != self.url {
-            let (theirs, ours) = (shown(&endpoints.issuer), &self.url);
+            let theirs = shown(&endpoints.issuer);
+            let ours = &self.url;
             return Err(Rejection::Unavailable(format!(
                 "its issuer is {theirs:?}, but {ours:?} is configured"
             )));

@@ -132,12 +132,12 @@ fn label(kind: ActivityKind) -> &'static str {
     }
 }
 
-async fn audit(site: &RequestContext, from: usize) -> Audit {
+async fn audit(context: &RequestContext, from: usize) -> Audit {
     let failed = |why: &str| Audit {
         fault: format!("The audit log cannot be read: {why}."),
         ..Audit::default()
     };
-    let reader = site.reader();
+    let reader = context.reader();
     let answer = match tokio::time::timeout(AUDIT_READ_MAX, reader.read(ClusterQuery::Audit)).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(problem)) => return failed(problem.message()),
@@ -163,12 +163,12 @@ async fn audit(site: &RequestContext, from: usize) -> Audit {
 
 /// Returns the page of the activities.
 pub(crate) async fn activity(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<ActivityParams>,
 ) -> Response {
-    let audit = audit(&site, asked.from).await;
-    let mut activities = site.handle.activity().activities;
+    let audit = audit(&context, asked.from).await;
+    let mut activities = context.handle.activity().activities;
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
         let kind = activity.kind.into_str();
@@ -195,7 +195,7 @@ pub(crate) async fn activity(
     show(
         StatusCode::OK,
         &ActivityPage {
-            frame: Frame::new(&site, &caller, "/activity", "Activity").live(),
+            frame: Frame::new(&context, &caller, "/activity", "Activity").live(),
             kinds,
             is_all: asked.kind.is_empty(),
             rows: shown.into_iter().map(Row::new).collect(),

@@ -96,7 +96,7 @@ impl Changes {
         let rest = plan.rest_lines().into_iter().map(Line::new).collect();
         if !part.root.is_empty() {
             roots.retain(|(name, _)| *name == part.root);
-            let root = |(name, changes)| Root::new(name, changes, (part.from, ROWS_MAX, true), plan, part);
+            let root = |(name, changes)| Root::new(name, changes, part.from, ROWS_MAX, true, plan, part);
             return Changes {
                 roots: roots.into_iter().map(root).collect(),
                 rest,
@@ -107,7 +107,7 @@ impl Changes {
         let shown_max = if count <= ROWS_MAX { ROWS_MAX } else { 0 };
         let left_out = roots.len().saturating_sub(part.from + ROWS_MAX);
         let more = (left_out > 0).then(|| (left_out, part.address("", part.from + ROWS_MAX)));
-        let root = |(name, changes)| Root::new(name, changes, (0, shown_max, count <= OPEN_MAX), plan, part);
+        let root = |(name, changes)| Root::new(name, changes, 0, shown_max, count <= OPEN_MAX, plan, part);
         let shown = roots.into_iter().skip(part.from).take(ROWS_MAX);
         Changes {
             roots: shown.map(root).collect(),
@@ -141,7 +141,9 @@ impl Root {
     fn new(
         name: &str,
         mut changes: Vec<ListedChange<'_>>,
-        (from, shown_max, is_open): (usize, usize, bool),
+        from: usize,
+        shown_max: usize,
+        is_open: bool,
         plan: &MaskedPlan,
         part: ChangeRange<'_>,
     ) -> Root {

@@ -44,7 +44,8 @@ pub(super) fn highlighted(name: &str, lines: &[NumberedLine]) -> Vec<Line> {
     });
     let mut state = Xml::default();
     let line = |(number, text): &NumberedLine| {
-        let (text, mut tokens) = (untabbed(text), Vec::new());
+        let text = untabbed(text);
+        let mut tokens = Vec::new();
         let mut rest = text.as_str();
         while !rest.is_empty() {
             let (class, length) = match format.filter(|_| text.len() <= HIGHLIGHTED_BYTES_MAX) {

@@ -27,11 +27,11 @@ impl Commit {
     }
 
     /// Reads the description of one commit from the mirror; an empty id stands for no commit.
-    pub(super) async fn read(site: &RequestContext, id: &str) -> Commit {
+    pub(super) async fn read(context: &RequestContext, id: &str) -> Commit {
         if id.is_empty() {
             return Commit::default();
         }
-        Commit::new(id, &read(site, vec![id.to_owned()]).await)
+        Commit::new(id, &read(context, vec![id.to_owned()]).await)
     }
 
     pub(super) fn short(&self) -> String {
@@ -46,8 +46,8 @@ impl Commit {
 }
 
 /// Reads the descriptions of commits from the mirror; returns none if that takes too long.
-pub(super) async fn read(site: &RequestContext, ids: Vec<String>) -> Commits {
-    tokio::time::timeout(READ_MAX, site.reader().commits(ids))
+pub(super) async fn read(context: &RequestContext, ids: Vec<String>) -> Commits {
+    tokio::time::timeout(READ_MAX, context.reader().commits(ids))
         .await
         .unwrap_or_default()
 }

@@ -52,34 +52,33 @@ struct Card {
 
 /// Returns the front page: the overview of one cluster, or the pipeline if there are several.
 pub(crate) async fn front(
-    site: Extension<Arc<RequestContext>>,
+    context: Extension<Arc<RequestContext>>,
     caller: Extension<Caller>,
     asked: Query<overview::OverviewParams>,
 ) -> Response {
-    if site.is_chosen {
-        overview::overview(site, caller, asked).await
+    if context.is_chosen {
+        overview::overview(context, caller, asked).await
     } else {
-        fleet(site, caller).await
+        fleet(context, caller).await
     }
 }
 
 /// Returns the pipeline page.
 pub(crate) async fn fleet(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
-    let rows = rows(&site.fleet.promoter.facts());
-    let known = commit::read(&site, rows.iter().map(Revision::to_string).collect()).await;
-    let (report, facts) = (site.fleet_report(&caller), site.fleet.promoter.facts());
+    let rows = rows(&context.fleet.promoter.facts());
+    let known = commit::read(&context, rows.iter().map(Revision::to_string).collect()).await;
+    let report = context.fleet_report(&caller);
+    let facts = context.fleet.promoter.facts();
     let offers = Offers {
-        site: &site,
+        context: &context,
         caller: &caller,
         facts: &facts,
     };
-    let (attention, clusters) = (
-        report.attention(),
-        report.stages.iter().flat_map(|it| &it.clusters),
-    );
+    let attention = report.attention();
+    let clusters = report.stages.iter().flat_map(|it| &it.clusters);
     let tones: Vec<&str> = clusters.map(|it| tone(it.state)).collect();
     let card = |mut report: StageReport| Card {
         others: report.clusters.split_off(report.clusters.len().min(SHOWN_MAX)),
@@ -87,7 +86,7 @@ pub(crate) async fn fleet(
         report,
     };
     let page = FleetPage {
-        frame: Frame::new(&site, &caller, "/fleet", "Fleet").live(),
+        frame: Frame::new(&context, &caller, "/fleet", "Fleet").live(),
         tone: match &attention {
             None => GOOD,
             Some(_) if tones.contains(&BAD) => BAD,
@@ -97,14 +96,14 @@ pub(crate) async fn fleet(
         problems: report.problems,
         stages: report.stages.into_iter().map(card).collect(),
         pipeline: Pipeline::of(&offers, &rows, &known),
-        has_names: !site.fleet.sources.is_empty(),
+        has_names: !context.fleet.sources.is_empty(),
     };
     show(StatusCode::OK, &page)
 }
 
 /// Returns the newest commits, and the older ones that clusters have or would roll back to; none without stages.
 fn rows(facts: &Facts) -> Vec<Revision> {
-    let ledgers = facts.members.iter().map(|it| &it.standing.ledger);
+    let ledgers = facts.members.iter().map(|it| &it.health.ledger);
     let deployed = ledgers.flat_map(|it| it.current.iter().chain(it.last_good()));
     let mut ages: Vec<usize> = deployed
         .filter_map(|it| facts.branch.age(it))

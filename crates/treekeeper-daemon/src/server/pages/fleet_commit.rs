@@ -37,27 +37,31 @@ struct CommitPage {
 
 /// Returns the page of a commit.
 pub(crate) async fn page(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     followed: Result<Query<CommitParams>, QueryRejection>,
 ) -> Response {
     let Ok(Query(followed)) = followed else {
         return answer::problem(&Problem::usage("`revision` must be given once"));
     };
-    let (commit, facts) = match site.followed(&followed.revision).await {
+    let (commit, facts) = match context.followed(&followed.revision).await {
         Ok(found) => found,
         Err(problem) => return answer::problem(&problem),
     };
     let mut changes = Vec::new();
     for stage in (0..facts.stages.len()).filter(|it| caller.sees(Some(&facts.stages[*it].name))) {
         changes.push(
-            site.fleet
-                .changes((&facts, stage), &commit, |member| before(&facts, member, &commit)),
+            context
+                .fleet
+                .changes(&facts, stage, &commit, |member| before(&facts, member, &commit)),
         );
     }
-    let (plans, known) = tokio::join!(join_all(changes), commit::read(&site, vec![commit.to_string()]));
+    let (plans, known) = tokio::join!(
+        join_all(changes),
+        commit::read(&context, vec![commit.to_string()])
+    );
     let offers = Offers {
-        site: &site,
+        context: &context,
         caller: &caller,
         facts: &facts,
     };
@@ -67,7 +71,7 @@ pub(crate) async fn page(
     row.cells
         .iter_mut()
         .for_each(|cell| cell.progress.clusters.sort_by_key(|it| it.state));
-    let frame = Frame::new(&site, &caller, "/fleet", format!("Commit {commit:.12}")).live();
+    let frame = Frame::new(&context, &caller, "/fleet", format!("Commit {commit:.12}")).live();
     show(StatusCode::OK, &CommitPage { frame, row, plans })
 }
 
@@ -75,7 +79,7 @@ pub(crate) async fn page(
 fn before(facts: &Facts, member: &Member, commit: &Revision) -> Option<Revision> {
     let is_older = |other: &&Revision| *other != commit && !facts.branch.is_newer(other, Some(commit));
     let had = member
-        .standing
+        .health
         .ledger
         .verdicts
         .iter()

@@ -76,11 +76,11 @@ struct OutcomePage {
 /// Returns a form, with the plans of its action.
 pub(crate) async fn show_form(
     Extension(form): Extension<Form>,
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(subject): Query<Subject>,
 ) -> Response {
-    match page(form, (&site, &caller), subject).await {
+    match page(form, &context, &caller, subject).await {
         Ok(page) => show(StatusCode::OK, &page),
         Err(problem) => answer::problem(&problem),
     }
@@ -88,7 +88,8 @@ pub(crate) async fn show_form(
 
 async fn page(
     form: Form,
-    (site, caller): (&RequestContext, &Caller),
+    context: &RequestContext,
+    caller: &Caller,
     subject: Subject,
 ) -> Result<FormPage, Problem> {
     let needs_stage = form.admits() || form.kind == ActionKind::Rollback;
@@ -96,19 +97,20 @@ async fn page(
         return Err(Problem::usage("`stage` and `commit` are required"));
     }
     let commit = if needs_stage || form.on_commit().is_some() {
-        Some(site.fleet.commit(&subject.commit).await?)
+        Some(context.fleet.commit(&subject.commit).await?)
     } else {
         None
     };
-    let (facts, role) = (site.fleet.promoter.facts(), form.kind.role());
+    let facts = context.fleet.promoter.facts();
+    let role = form.kind.role();
     let named = subject.stage.as_ref();
     let stage = named.map(|name| stage_named(&facts.stages, name)).transpose()?;
     if stage.is_some() {
-        site.permits(caller, &facts, stage, Role::Viewer)?;
+        context.permits(caller, &facts, stage, Role::Viewer)?;
     }
     let scopes = [None].into_iter().chain((0..facts.stages.len()).map(Some));
-    let scopes =
-        scopes.filter(|it| form.kind == ActionKind::Stop && site.permits(caller, &facts, *it, role).is_ok());
+    let scopes = scopes
+        .filter(|it| form.kind == ActionKind::Stop && context.permits(caller, &facts, *it, role).is_ok());
     let scope = |stage: Option<usize>| match stage.map(|it| &facts.stages[it].name) {
         Some(name) => (name.clone(), format!("Stage {name}")),
         None => (ALL.to_owned(), "All clusters".to_owned()),
@@ -116,7 +118,7 @@ async fn page(
     let first = scopes.clone().next().flatten();
     let first = first.map(|it| facts.stages[it].name.clone());
     let mut page = FormPage {
-        frame: Frame::new(site, caller, "/fleet", form.title),
+        frame: Frame::new(context, caller, "/fleet", form.title),
         form,
         scopes: scopes.map(scope).collect(),
         commit: Commit::default(),
@@ -128,25 +130,26 @@ async fn page(
         denial: None,
         stage: subject.stage.clone().or(first),
     };
-    let mut judged = site
+    let mut judged = context
         .permits(caller, &facts, stage, role)
         .or_else(|denial| page.scopes.first().map(drop).ok_or(denial));
     if let (Some(action), Some(commit)) = (form.on_commit(), &commit) {
-        let (stage, commit) = (subject.stage.as_deref(), commit.as_str());
+        let stage = subject.stage.as_deref();
+        let commit = commit.as_str();
         let request = UnresolvedCommitRequest {
             action,
             stage,
             commit,
         }
         .resolved(&facts, "", None)?;
-        judged = site.permits_on_commit(caller, &facts, &request, role);
+        judged = context.permits_on_commit(caller, &facts, &request, role);
         page.warnings = judged.iter().flat_map(|()| warnings(&request, &facts)).collect();
         judged = judged.and_then(|()| ruling(&request, &facts).map(drop));
     }
     page.denial = judged.err().map(|problem| problem.message().to_owned());
     if let Some(commit) = &commit {
         let offers = Offers {
-            site,
+            context,
             caller,
             facts: &facts,
         };
@@ -158,7 +161,7 @@ async fn page(
 impl FormPage {
     /// Adds the commit and its changes in the stage, if there is one, and the checks of a rollback.
     async fn review(&mut self, offers: &Offers<'_>, stage: Option<usize>, commit: &Revision) {
-        let Offers { site, facts, .. } = *offers;
+        let Offers { context, facts, .. } = *offers;
         let mut admitted = stage
             .filter(|_| self.form.admits())
             .map(|it| admitted(facts, it, commit))
@@ -170,24 +173,23 @@ impl FormPage {
                 return FleetPlan::default();
             };
             let Some(action) = self.form.on_commit() else {
-                return site
+                return context
                     .fleet
-                    .changes((facts, stage), commit, |it| {
-                        it.current().or(Some(commit)).cloned()
-                    })
+                    .changes(facts, stage, commit, |it| it.current().or(Some(commit)).cloned())
                     .await;
             };
             let preview = SyncPreview::of_grant(action, commit);
-            site.fleet.plan(|it| it.stage == self.stage, &preview).await
+            context.fleet.plan(|it| it.stage == self.stage, &preview).await
         };
         let ids = admitted.iter().chain([commit]).map(Revision::to_string).collect();
-        let (plan, known) = tokio::join!(plan, commit::read(site, ids));
-        (self.plan, self.commit) = (plan, Commit::new(commit.as_str(), &known));
+        let (plan, known) = tokio::join!(plan, commit::read(context, ids));
+        self.plan = plan;
+        self.commit = Commit::new(commit.as_str(), &known);
         self.pipeline =
             Pipeline::of(offers, admitted, &known).up_to(self.stage.as_deref().unwrap_or_default());
         if let Some(stage) = stage.filter(|_| self.form.kind == ActionKind::Rollback) {
             let is_held = |it: &Member| {
-                it.standing.lag.is_some() || matches!(it.standing.trouble, Some((ClusterBlocker::Stopped, _)))
+                it.health.lag.is_some() || matches!(it.health.trouble, Some((ClusterBlocker::Stopped, _)))
             };
             self.needs_force = facts.members_of(stage).any(is_held);
             let refusal =
@@ -201,7 +203,8 @@ impl FormPage {
 
     /// Returns the equivalent command.
     fn command(&self) -> String {
-        let (name, commit) = (self.form.kind.name(), self.commit.short());
+        let name = self.form.kind.name();
+        let commit = self.commit.short();
         let scope = match &self.stage {
             Some(stage) if self.form.admits() => {
                 return format!("treekeeper {name} {stage} {commit}{}", self.options());
@@ -227,7 +230,8 @@ impl FormPage {
 
 /// Returns the commits that a commit brings to the cluster of a stage that is furthest behind, newest first.
 fn admitted<'a>(facts: &'a Facts, stage: usize, commit: &Revision) -> &'a [Revision] {
-    let (branch, members) = (&facts.branch, facts.members_of(stage));
+    let branch = &facts.branch;
+    let members = facts.members_of(stage);
     let behind = members.filter_map(|it| branch.age(it.current()?)).max();
     let newest = branch.age(commit).unwrap_or_default();
     branch
@@ -239,7 +243,7 @@ fn admitted<'a>(facts: &'a Facts, stage: usize, commit: &Revision) -> &'a [Revis
 /// Submits a form. An action on a commit leads back to the pipeline, and any other to its outcome in each cluster.
 pub(crate) async fn submit(
     Extension(form): Extension<Form>,
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     fields: String,
 ) -> Response {
@@ -248,7 +252,7 @@ pub(crate) async fn submit(
         Err(problem) => return answer::problem(&problem),
     };
     if form.on_commit().is_some() {
-        let response = actions::take(&site, &caller, form.kind, body).await;
+        let response = actions::take(&context, &caller, form.kind, body).await;
         return match response.extensions().get::<ActionId>() {
             Some(_) => Redirect::to("/fleet").into_response(),
             None => response,
@@ -258,9 +262,9 @@ pub(crate) async fn submit(
         body.remove("stage");
         body.insert("all".to_owned(), true.into());
     }
-    match site.act(&caller, form.kind, body).await {
+    match context.act(&caller, form.kind, body).await {
         Ok(report) => {
-            let frame = Frame::new(&site, &caller, "/fleet", form.title);
+            let frame = Frame::new(&context, &caller, "/fleet", form.title);
             show(StatusCode::OK, &OutcomePage { frame, report })
         }
         Err(problem) => answer::problem(&problem),

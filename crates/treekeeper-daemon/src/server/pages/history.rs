@@ -71,7 +71,8 @@ impl Row {
     fn new(
         known: &KnownDeployment,
         commits: &Commits,
-        (status, deployed): (&ClusterStatus, Option<&str>),
+        status: &ClusterStatus,
+        deployed: Option<&str>,
     ) -> Row {
         let commit = Commit::new(&known.commit, commits);
         Row {
@@ -103,24 +104,24 @@ impl Row {
 
 /// Returns the page of the deployments.
 pub(crate) async fn history(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
-    let answer = match site.reader().read(ClusterQuery::History).await {
+    let answer = match context.reader().read(ClusterQuery::History).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
     };
-    let status = site.handle.snapshot().report;
+    let status = context.handle.snapshot().report;
     let mut deployed = status.commit.clone();
     let mut rows = Vec::new();
     let mut unreadable = Vec::new();
     for deployment in &report.deployments {
         match deployment {
             Deployment::Known(known) => {
-                rows.push(Row::new(known, commits, (&status, deployed.as_deref())));
+                rows.push(Row::new(known, commits, &status, deployed.as_deref()));
                 // An earlier deployment of the same commit is not the current one.
                 deployed.take_if(|_| known.is_deployment());
             }
@@ -133,7 +134,7 @@ pub(crate) async fn history(
     show(
         StatusCode::OK,
         &HistoryPage {
-            frame: Frame::new(&site, &caller, "/history", "History").live(),
+            frame: Frame::new(&context, &caller, "/history", "History").live(),
             converge_ms_max: rows
                 .iter()
                 .filter_map(|row| row.converge_ms)
@@ -143,7 +144,7 @@ pub(crate) async fn history(
             is_converging: status.hosts_unknown.is_none() && status.hosts.iter().any(|host| host.behind),
             rows,
             unreadable,
-            may_go_back: may(&site, &caller, ActionKind::Rollback.role()),
+            may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
         },
     )
 }
@@ -171,7 +172,7 @@ struct DeploymentPage {
 
 /// Returns the page with the changes of a deployment.
 pub(crate) async fn deployment(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
     Query(asked): Query<HistoryParams>,
@@ -179,7 +180,7 @@ pub(crate) async fn deployment(
     let Ok(Path(number)) = number else {
         return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
     };
-    let reader = site.reader();
+    let reader = context.reader();
     let answer = match reader.read(ClusterQuery::Deployment(number)).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
@@ -198,20 +199,20 @@ pub(crate) async fn deployment(
         root: &asked.root,
         from: asked.from,
     };
-    let status = site.handle.snapshot().report;
-    let row = Row::new(known, commits, (&status, status.commit.as_deref()));
+    let status = context.handle.snapshot().report;
+    let row = Row::new(known, commits, &status, status.commit.as_deref());
 
     // The button stays if the plan takes long, because its form plans again.
-    let mut may_go_back = may(&site, &caller, ActionKind::Rollback.role());
+    let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
     if may_go_back && row.is_deployment && !row.is_deployed {
-        let planned = read_optional(&site, ClusterQuery::rollback(known.commit.clone())).await;
+        let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
         may_go_back = planned.is_none_or(|answer| Review::of_answer(&answer).is_some());
     }
 
     show(
         StatusCode::OK,
         &DeploymentPage {
-            frame: Frame::new(&site, &caller, "/history", format!("Deployment {number}")),
+            frame: Frame::new(&context, &caller, "/history", format!("Deployment {number}")),
             row,
             changes: Changes::of(plan, part),
             is_empty: plan.count() == 0,

@@ -153,18 +153,18 @@ pub(super) fn rank(state: HostState) -> u8 {
 
 /// Returns the page of the hosts.
 pub(crate) async fn hosts(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<HostFilter>,
 ) -> Response {
-    let answer = match site.reader().read(ClusterQuery::Hosts).await {
+    let answer = match context.reader().read(ClusterQuery::Hosts).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
     let Answer::Hosts(report) = &*answer else {
         unreachable!("hosts answer a question about them");
     };
-    let frame = Frame::new(&site, &caller, "/hosts", "Hosts").live();
+    let frame = Frame::new(&context, &caller, "/hosts", "Hosts").live();
     show(StatusCode::OK, &page(frame, report, &asked))
 }
 
@@ -182,7 +182,8 @@ fn page(frame: Frame, report: &HostsReport, asked: &HostFilter) -> HostsPage {
     if states.len() < 2 && asked.state.is_empty() {
         states.clear();
     }
-    let (all, converged) = (hosts.len(), count(HostState::Converged));
+    let all = hosts.len();
+    let converged = count(HostState::Converged);
     let there = all - count(HostState::Missing);
     hosts.retain(|host| asked.admits(host));
     let next = asked.from.saturating_add(ROWS_MAX);

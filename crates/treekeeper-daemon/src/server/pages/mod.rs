@@ -90,18 +90,19 @@ const PARTS: [(&str, &str); 6] = [
 ];
 
 impl Frame {
-    fn new(site: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
-        let report = site.handle.published();
+    fn new(context: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
+        let report = context.handle.published();
         let report = &report.borrow().report;
-        let (state, is_stopped) = (report.word(), report.is_stopped);
-        let is_of_one = site.is_chosen && part != "/fleet";
+        let state = report.word();
+        let is_stopped = report.is_stopped;
+        let is_of_one = context.is_chosen && part != "/fleet";
         Frame {
             title: title.into(),
             part,
-            has_hosts: has_hosts(report) || site.handle.requires_hosts(),
-            has_fleet: !site.fleet.sources.is_empty() || !is_of_one,
+            has_hosts: has_hosts(report) || context.handle.requires_hosts(),
+            has_fleet: !context.fleet.sources.is_empty() || !is_of_one,
             cluster: if is_of_one {
-                site.cluster.name.clone()
+                context.cluster.name.clone()
             } else {
                 String::new()
             },
@@ -116,7 +117,7 @@ impl Frame {
                 tone(state)
             },
             tags: tags(&report.sync, &report.health).into(),
-            invocation: site.invocation(),
+            invocation: context.invocation(),
             is_stopped,
             may_stop: caller.holder.as_ref().is_none_or(|it| {
                 it.role
@@ -299,8 +300,13 @@ pub(crate) fn time(at: impl AsRef<str>) -> String {
 }
 
 /// Returns whether the caller has a role.
-fn may(site: &RequestContext, caller: &Caller, role: Role) -> bool {
-    judge(caller.holder.as_ref(), role, &site.server_config.borrow().tokens).is_ok()
+fn may(context: &RequestContext, caller: &Caller, role: Role) -> bool {
+    judge(
+        caller.holder.as_ref(),
+        role,
+        &context.server_config.borrow().tokens,
+    )
+    .is_ok()
 }
 
 /// Returns whether a cluster can be rolled back to a commit: one that failed there is never offered.

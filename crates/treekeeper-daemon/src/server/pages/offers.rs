@@ -24,7 +24,7 @@ pub(super) struct Offer {
 
 /// The actions that are available to one caller at one moment.
 pub(super) struct Offers<'a> {
-    pub(super) site: &'a RequestContext,
+    pub(super) context: &'a RequestContext,
     pub(super) caller: &'a Caller,
     pub(super) facts: &'a Facts,
 }
@@ -33,8 +33,7 @@ impl Offers<'_> {
     /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
     pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
         let members = || self.facts.members.iter().filter(|it| it.stage == stage);
-        let has =
-            |member: &Member, trouble| member.standing.trouble.as_ref().is_some_and(|it| it.0 == trouble);
+        let has = |member: &Member, trouble| member.health.trouble.as_ref().is_some_and(|it| it.0 == trouble);
         let is_stopped = |it: &Member| has(it, ClusterBlocker::Stopped) || self.facts.stop_due(it).is_some();
         let all = [
             (ActionKind::Resume, members().any(is_stopped)),
@@ -82,7 +81,7 @@ impl Offers<'_> {
                 .members
                 .iter()
                 .filter(|it| it.stage == stage)
-                .flat_map(|it| &it.standing.ledger.approvals);
+                .flat_map(|it| &it.health.ledger.approvals);
             approvals.any(|it| it.commit == *commit && it.grant == Grant::Promote)
         };
         let is_held = matches!(progress.state, Waiting | Blocked)
@@ -118,7 +117,7 @@ impl Offers<'_> {
     }
 
     fn may(&self, kind: ActionKind, stage: Option<usize>) -> bool {
-        self.site
+        self.context
             .permits(self.caller, self.facts, stage, kind.role())
             .is_ok()
     }
@@ -136,17 +135,15 @@ impl Offers<'_> {
             by: String::new(),
             reason: None,
         };
-        self.site
+        self.context
             .permits_on_commit(self.caller, self.facts, &request, kind.role())
             .is_ok()
             && self.facts.ruling(&request, Timestamp::now()).is_ok()
     }
 
     fn offer(&self, kind: ActionKind, stage: Option<usize>, commit: Option<&Revision>) -> Offer {
-        let (form, stage) = (
-            Form::of(kind),
-            stage.map_or("", |stage| &self.facts.stages[stage].name),
-        );
+        let form = Form::of(kind);
+        let stage = stage.map_or("", |stage| &self.facts.stages[stage].name);
         let commit = commit.map_or("", Revision::as_str);
         let subject = [stage, &format!("{commit:.12}")].join(" ");
         Offer {

@@ -255,7 +255,7 @@ impl ActionFormPage {
 
 /// Returns the form of an action; that of a sync or a rollback includes its plan.
 pub(crate) async fn ask(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     uri: Uri,
     Query(mut asked): Query<FormParams>,
@@ -271,7 +271,7 @@ pub(crate) async fn ask(
     };
     let linked = asked.commit.clone();
     let outline = match question {
-        Some(question) => match planned(&site, act, question, &mut asked).await {
+        Some(question) => match planned(&context, act, question, &mut asked).await {
             Ok(outline) => Some(outline),
             Err(problem) => return answer::problem(&problem),
         },
@@ -289,15 +289,15 @@ pub(crate) async fn ask(
         act.is_grave = button.is_override;
         role = button.role;
     }
-    let needs = if may(&site, &caller, role) {
+    let needs = if may(&context, &caller, role) {
         ""
     } else {
         role.into_str()
     };
 
-    let report = site.handle.snapshot().report;
+    let report = context.handle.snapshot().report;
     let failed = if act.kind == ActionKind::Resume {
-        Recovery::checked(&site, &caller, &report).await
+        Recovery::checked(&context, &caller, &report).await
     } else {
         None
     };
@@ -308,11 +308,11 @@ pub(crate) async fn ask(
         "rollback" => Some(&asked.target),
         _ => None,
     };
-    let cluster = (!site.fleet.sources.is_empty()).then(|| format!("/clusters/{}", site.cluster.name));
-    let api = format!("{}/api/v1{}", site.url, cluster.unwrap_or_default());
+    let cluster = (!context.fleet.sources.is_empty()).then(|| format!("/clusters/{}", context.cluster.name));
+    let api = format!("{}/api/v1{}", context.url, cluster.unwrap_or_default());
     let page = ActionFormPage {
-        commit: Commit::read(&site, id.map_or("", String::as_str)).await,
-        frame: Frame::new(&site, &caller, "", act.title),
+        commit: Commit::read(&context, id.map_or("", String::as_str)).await,
+        frame: Frame::new(&context, &caller, "", act.title),
         command: match review {
             Some(review) if review.overrides.overrides_anything() => review.command.clone(),
             _ => {
@@ -325,8 +325,8 @@ pub(crate) async fn ask(
         is_rejected: act.name == "rollback" && !can_return_to(&report, &asked.target),
         outline,
         needs,
-        has_tokens: site.oidc().is_some() || !site.server_config.borrow().tokens.is_empty(),
-        may_force: may(&site, &caller, Role::Admin),
+        has_tokens: context.oidc().is_some() || !context.server_config.borrow().tokens.is_empty(),
+        may_force: may(&context, &caller, Role::Admin),
         act,
         asked,
     };
@@ -336,12 +336,12 @@ pub(crate) async fn ask(
 /// Returns the plan for a form, and resolves a rollback's target to a commit id. Unlike "one deployment back", the id
 /// does not change with the next deployment.
 async fn planned(
-    site: &RequestContext,
+    context: &RequestContext,
     act: ActionForm,
     question: ClusterQuery,
     asked: &mut FormParams,
 ) -> Result<Outline, Problem> {
-    let answer = site.reader().read(question).await?;
+    let answer = context.reader().read(question).await?;
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
@@ -370,7 +370,7 @@ async fn planned(
 
 /// Submits the action of a form, and redirects to its outcome.
 pub(crate) async fn submit(
-    site: Extension<Arc<RequestContext>>,
+    context: Extension<Arc<RequestContext>>,
     caller: Extension<Caller>,
     uri: Uri,
     body: String,
@@ -379,7 +379,7 @@ pub(crate) async fn submit(
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
     let response = match body_of(&body, Timestamp::now()) {
-        Ok(body) => actions::take(&site, &caller, act.kind, body).await,
+        Ok(body) => actions::take(&context, &caller, act.kind, body).await,
         Err(problem) => answer::problem(&problem),
     };
     match response.extensions().get::<actions::ActionId>() {

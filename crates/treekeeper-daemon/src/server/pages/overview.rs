@@ -64,7 +64,7 @@ struct Overview {
     /// When the cluster was read.
     read_at: String,
     /// Why the cluster can't be read now.
-    away: String,
+    outage: String,
     /// The outcome of the action that was just submitted.
     answers: Vec<Note>,
     road: [DeliveryStep; 4],
@@ -133,30 +133,30 @@ impl HostView {
 
 /// Returns the overview.
 pub(crate) async fn overview(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<OverviewParams>,
 ) -> Response {
-    let snapshot = site.handle.snapshot();
-    let activities = site.handle.activity().activities;
-    let mut action = site.handle.action(&asked.order);
+    let snapshot = context.handle.snapshot();
+    let activities = context.handle.activity().activities;
+    let mut action = context.handle.action(&asked.order);
     if !asked.order.is_empty()
-        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, site.action(&asked.order)).await
+        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, context.action(&asked.order)).await
     {
         action = Some(read);
     }
 
     let report = &snapshot.report;
-    let may = |role| may(&site, &caller, role);
+    let may = |role| may(&context, &caller, role);
     let (mut buttons, failed, solr) = tokio::join!(
-        buttons(&site, &caller, report),
-        Recovery::checked(&site, &caller, report),
-        Collections::read(&site, report)
+        buttons(&context, &caller, report),
+        Recovery::checked(&context, &caller, report),
+        Collections::read(&context, report)
     );
     buttons.retain(|button| may(button.role));
 
     let page = Overview {
-        commits: commits(&site, report).await,
+        commits: commits(&context, report).await,
         answers: action.iter().flat_map(Note::of_outcome).collect(),
         failed,
         solr,
@@ -167,7 +167,7 @@ pub(crate) async fn overview(
             .collect(),
         notes: activities.iter().rev().take(NOTES_MAX).map(Note::new).collect(),
         ..page(
-            Frame::new(&site, &caller, "/", "Overview").live(),
+            Frame::new(&context, &caller, "/", "Overview").live(),
             &snapshot,
             buttons,
         )
@@ -175,9 +175,9 @@ pub(crate) async fn overview(
     show(StatusCode::OK, &page)
 }
 
-async fn commits(site: &RequestContext, report: &ClusterStatus) -> Vec<(&'static str, Commit)> {
+async fn commits(context: &RequestContext, report: &ClusterStatus) -> Vec<(&'static str, Commit)> {
     let newest = report.target.clone().filter(|_| report.target != report.commit);
-    let known = commit::read(site, newest.iter().chain(&report.commit).cloned().collect()).await;
+    let known = commit::read(context, newest.iter().chain(&report.commit).cloned().collect()).await;
     let labelled = [("newest", &newest), ("deployed", &report.commit)].into_iter();
     labelled
         .filter_map(|(label, id)| Some((label, Commit::new(id.as_ref()?, &known))))
@@ -247,7 +247,7 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         details,
         commits: Vec::new(),
         read_at: report.observed_at.clone().unwrap_or_default(),
-        away: snapshot.away.clone().unwrap_or_default(),
+        outage: snapshot.outage.clone().unwrap_or_default(),
         answers: Vec::new(),
         road: road(report),
         blockers: some(&reasons),
@@ -300,7 +300,8 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
         .held_back
         .last()
         .map(|it| short_version(it.commit.as_str()));
-    let (target, commit) = (newest.unwrap_or(or_none(&report.target)), or_none(&report.commit));
+    let target = newest.unwrap_or(or_none(&report.target));
+    let commit = or_none(&report.commit);
     let is_deployed = report.commit.is_some() && (target == commit || report.behind == Some(0));
     let planned = match report.state {
         Condition::Blocked | Condition::Stalled => (BAD, "blocked"),
@@ -320,7 +321,8 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
             Some(behind) => (WAIT, format!("{} behind", counted(behind, "commit"))),
         },
     };
-    let (all, converged) = (report.hosts.len(), converged(report));
+    let all = report.hosts.len();
+    let converged = converged(report);
     let hosts = match (report.state, all, report.missing.len()) {
         _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "deploys on hold".to_owned()),
         (Condition::Stopped, ..) => (BAD, "deploys on hold".to_owned()),
@@ -363,7 +365,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
 }
 
 /// Returns the buttons that are useful in the cluster's state: safe steps first, and then an override.
-async fn buttons(site: &RequestContext, caller: &Caller, report: &ClusterStatus) -> Vec<Button> {
+async fn buttons(context: &RequestContext, caller: &Caller, report: &ClusterStatus) -> Vec<Button> {
     let form =
         |name| ActionForm::named(name).map(|form| Button::new(form.title, form.address, form.kind.role()));
 
@@ -375,7 +377,7 @@ async fn buttons(site: &RequestContext, caller: &Caller, report: &ClusterStatus)
             buttons.extend(form("pause"))
         }
         Condition::Paused | Condition::Blocked | Condition::Stalled | Condition::Pending => {
-            let sync = review(site, caller, Role::Operator, ClusterQuery::plan(None))
+            let sync = review(context, caller, Role::Operator, ClusterQuery::plan(None))
                 .await
                 .map(|review| review.sync_button());
             if sync.as_ref().is_none_or(|sync| sync.is_override) {
@@ -388,7 +390,7 @@ async fn buttons(site: &RequestContext, caller: &Caller, report: &ClusterStatus)
         }
         Condition::Unhealthy => buttons.extend(form("rollback")),
         Condition::Drifted => {
-            let repair = review(site, caller, Role::Admin, ClusterQuery::Drift(None)).await;
+            let repair = review(context, caller, Role::Admin, ClusterQuery::Drift(None)).await;
             buttons.push(Button::new("Review the drift", "/drift", Role::Viewer));
             buttons.extend(repair.and_then(|review| review.heal_button()));
             buttons.extend(form("pause"));
@@ -407,12 +409,17 @@ async fn buttons(site: &RequestContext, caller: &Caller, report: &ClusterStatus)
 }
 
 /// Returns the action of a plan, if it would be accepted and the caller has the role to use it.
-async fn review(site: &RequestContext, caller: &Caller, role: Role, query: ClusterQuery) -> Option<Review> {
+async fn review(
+    context: &RequestContext,
+    caller: &Caller,
+    role: Role,
+    query: ClusterQuery,
+) -> Option<Review> {
     // A plan is expensive, so it is not made for a button that would be hidden.
-    if !may(site, caller, role) {
+    if !may(context, caller, role) {
         return None;
     }
-    let answer = read_optional(site, query).await?;
+    let answer = read_optional(context, query).await?;
     Review::of_answer(&answer)
 }
 
@@ -444,7 +451,7 @@ mod tests {
     fn what_others_write_is_text_and_never_markup() {
         let evil = "</td><script>alert(1)</script>\"'";
         let mut snapshot = Snapshot::default();
-        snapshot.away = Some(evil.to_owned());
+        snapshot.outage = Some(evil.to_owned());
         snapshot.report.sentence = evil.to_owned();
         snapshot.report.blockers = vec![evil.to_owned()];
         snapshot.report.contested = vec![evil.to_owned()];

@@ -37,7 +37,8 @@ pub(super) struct Cell {
 impl Pipeline {
     /// Returns the table of these commits. Of the rollbacks of a stage, it offers only the one to the newest commit.
     pub(super) fn of(offers: &Offers, commits: &[Revision], known: &Commits) -> Pipeline {
-        let (facts, mut rolled_back) = (offers.facts, BTreeSet::new());
+        let facts = offers.facts;
+        let mut rolled_back = BTreeSet::new();
         let views = facts.views(Timestamp::now());
         let mut row = |commit: &Revision| {
             let progress = offers.caller.progress(facts, &views, commit);

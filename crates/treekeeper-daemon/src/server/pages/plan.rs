@@ -75,7 +75,9 @@ pub(super) struct Outline {
 impl Outline {
     /// Returns the outline of a plan; for drift, it includes the last write of each znode.
     pub(super) fn of(plan: &MaskedPlan, places: &SourceLines, part: ChangeRange<'_>) -> Outline {
-        let (ending, found, summary) = (plan.ending(), plan.blockers(), plan.summary());
+        let ending = plan.ending();
+        let found = plan.blockers();
+        let summary = plan.summary();
         let reason = |reason: blockers::Reason| Reason {
             code: reason.code.as_str(),
             text: reason.text,
@@ -109,31 +111,31 @@ impl Outline {
 
 /// Returns the page of the plan.
 pub(crate) async fn plan(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<PlanPageParams>,
 ) -> Response {
     let question = ClusterQuery::plan(None);
-    page(&site, &caller, question, &asked, false).await
+    page(&context, &caller, question, &asked, false).await
 }
 
 /// Returns the drift page.
 pub(crate) async fn drift(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<PlanPageParams>,
 ) -> Response {
-    page(&site, &caller, ClusterQuery::Drift(None), &asked, true).await
+    page(&context, &caller, ClusterQuery::Drift(None), &asked, true).await
 }
 
 async fn page(
-    site: &RequestContext,
+    context: &RequestContext,
     caller: &Caller,
     question: ClusterQuery,
     asked: &PlanPageParams,
     is_drift: bool,
 ) -> Response {
-    let answer = match site.reader().read(question).await {
+    let answer = match context.reader().read(question).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -151,7 +153,7 @@ async fn page(
         root: &asked.root,
         from: asked.from,
     };
-    let commit = Commit::read(site, &plan.ending().commit.unwrap_or_default()).await;
+    let commit = Commit::read(context, &plan.ending().commit.unwrap_or_default()).await;
     let outline = Outline::of(plan, places, part);
     let review = outline.review.as_ref();
     let button = if is_drift {
@@ -164,13 +166,13 @@ async fn page(
     show(
         StatusCode::OK,
         &PlanPage {
-            frame: Frame::new(site, caller, "/plan", title).live(),
+            frame: Frame::new(context, caller, "/plan", title).live(),
             is_drift,
             count: counted(plan.count(), "znode"),
             commit,
             outline,
             whole: if is_part { address } else { "" },
-            button: button.filter(|button| may(site, caller, button.role)),
+            button: button.filter(|button| may(context, caller, button.role)),
         },
     )
 }

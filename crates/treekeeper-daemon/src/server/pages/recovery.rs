@@ -34,16 +34,16 @@ impl Recovery {
     ///
     /// A button stays if its plan takes long, because an incident needs it, and its form plans again.
     pub(super) async fn checked(
-        site: &RequestContext,
+        context: &RequestContext,
         caller: &Caller,
         status: &ClusterStatus,
     ) -> Option<Recovery> {
         let failed = status.failed_deploy.as_ref()?;
-        let mut recovery = Recovery::new(failed, may(site, caller, Role::Admin));
+        let mut recovery = Recovery::new(failed, may(context, caller, Role::Admin));
 
         let mut checks = Vec::new();
         for (way, step) in recovery.ways.iter_mut().zip(&failed.next_steps) {
-            checks.push(way.hide_if_refused(site, step));
+            checks.push(way.hide_if_refused(context, step));
         }
         futures_util::future::join_all(checks).await;
         Some(recovery)
@@ -62,7 +62,7 @@ impl Recovery {
 }
 
 impl RecoveryStep {
-    async fn hide_if_refused(&mut self, site: &RequestContext, step: &NextStep) {
+    async fn hide_if_refused(&mut self, context: &RequestContext, step: &NextStep) {
         let query = match step.action.as_str() {
             _ if self.address.is_empty() => return,
             "sync" => Query::plan(None),
@@ -70,7 +70,7 @@ impl RecoveryStep {
             _ => return,
         };
 
-        let answer = read_optional(site, query).await;
+        let answer = read_optional(context, query).await;
         if answer.is_some_and(|answer| Review::of_answer(&answer).is_none()) {
             self.address.clear();
         }

@@ -10,8 +10,8 @@ use crate::server::RequestContext;
 use crate::server::form::{field, fields};
 
 /// Triggers a fetch, and returns to the part of the dashboard that the form names.
-pub(crate) async fn submit(Extension(site): Extension<Arc<RequestContext>>, body: String) -> Redirect {
-    site.fleet.hook();
+pub(crate) async fn submit(Extension(context): Extension<Arc<RequestContext>>, body: String) -> Redirect {
+    context.fleet.hook();
 
     let fields = fields(&body);
     let mut parts = PARTS.into_iter().map(|(address, _)| address).chain(["/fleet"]);

@@ -38,7 +38,7 @@ fn is_of_a_person(path: &str, headers: &HeaderMap) -> bool {
 
 /// Converts a JSON error response into a page, for browsers.
 pub(crate) async fn for_people(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -52,9 +52,9 @@ pub(crate) async fn for_people(
     let page = Refused {
         frame: match response.extensions().get::<Caller>() {
             Some(caller) if said.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
-                Frame::new(&site, caller, "/plan", "Never synced")
+                Frame::new(&context, caller, "/plan", "Never synced")
             }
-            Some(caller) => Frame::new(&site, caller, "", title(status)),
+            Some(caller) => Frame::new(&context, caller, "", title(status)),
             // A caller who was refused at the gate may have no read access.
             None => Frame::bare(title(status)),
         },

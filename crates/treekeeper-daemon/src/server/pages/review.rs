@@ -127,12 +127,12 @@ impl Button {
 }
 
 /// Answers a query for a page that must also work without it; `None` if it fails or takes long.
-pub(super) async fn read_optional(site: &RequestContext, query: Query) -> Option<Arc<Answer>> {
-    if site.handle.published().borrow().away.is_some() {
+pub(super) async fn read_optional(context: &RequestContext, query: Query) -> Option<Arc<Answer>> {
+    if context.handle.published().borrow().outage.is_some() {
         return None;
     }
 
-    let reader = site.reader();
+    let reader = context.reader();
     tokio::time::timeout(OPTIONAL_READ_MAX, reader.read(query))
         .await
         .ok()?

@@ -29,14 +29,14 @@ pub(super) struct Level {
 }
 
 /// Returns the levels down to `path`; one that cannot be listed has no siblings.
-pub(super) async fn levels(site: &RequestContext, path: &ZnodePath) -> Vec<Level> {
+pub(super) async fn levels(context: &RequestContext, path: &ZnodePath) -> Vec<Level> {
     let upwards = std::iter::successors(Some(path.clone()), ZnodePath::parent);
     let mut paths: Vec<_> = upwards.filter(|path| !path.is_root()).take(LEVELS_MAX).collect();
     paths.reverse();
-    join_all(paths.iter().map(|path| level(site, path))).await
+    join_all(paths.iter().map(|path| level(context, path))).await
 }
 
-async fn level(site: &RequestContext, path: &ZnodePath) -> Level {
+async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
     let parent = path.parent().unwrap_or_else(ZnodePath::root);
     let page_of = |path: &ZnodePath| address("/tree", &[("path", path.as_str())]);
     let link = |name: &str, has_children| Link {
@@ -44,7 +44,7 @@ async fn level(site: &RequestContext, path: &ZnodePath) -> Level {
         address: page_of(&parent.join(name)),
         has_children,
     };
-    let listed = site
+    let listed = context
         .reader()
         .read(Query::Level(parent.clone(), String::new()))
         .await;

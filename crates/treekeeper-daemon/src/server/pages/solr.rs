@@ -1,6 +1,6 @@
 //! The overview's table of Solr collections. A record that cannot be read is shown as unknown.
 
-use treekeeper_core::model::follow_up::{FollowUps, Reload, Step};
+use treekeeper_core::model::follow_up::{FollowUpStep, FollowUps, Reload};
 use treekeeper_core::model::{ZnodePath, listed};
 use treekeeper_core::report::status::ClusterStatus;
 
@@ -39,13 +39,13 @@ pub(super) struct LastReload {
 
 impl Collections {
     /// Reads the collections; `None` without `[solr]`.
-    pub(super) async fn read(site: &RequestContext, status: &ClusterStatus) -> Option<Collections> {
-        if !site.handle.has_solr() {
+    pub(super) async fn read(context: &RequestContext, status: &ClusterStatus) -> Option<Collections> {
+        if !context.handle.has_solr() {
             return None;
         }
 
         let mut table = Collections::default();
-        let answer = read_optional(site, Query::Collections).await;
+        let answer = read_optional(context, Query::Collections).await;
         let (Some(Answer::Collections(clouds)), Some(reading)) = (answer.as_deref(), &status.reading) else {
             table
                 .faults
@@ -131,5 +131,5 @@ fn step_name(configset: &ZnodePath) -> String {
         handlers: Default::default(),
         untried_handlers: Default::default(),
     };
-    Step::Reload(reload).name()
+    FollowUpStep::Reload(reload).name()
 }

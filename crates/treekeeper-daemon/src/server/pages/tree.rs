@@ -104,12 +104,12 @@ struct Pair {
 
 /// Returns the page of a znode, or the search results.
 pub(crate) async fn tree(
-    Extension(site): Extension<Arc<RequestContext>>,
+    Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     Query(asked): Query<TreeParams>,
 ) -> Response {
     if !asked.text.trim().is_empty() {
-        return search(&site, &caller, asked.text.trim()).await;
+        return search(&context, &caller, asked.text.trim()).await;
     }
     let path = match live_path(if asked.path.is_empty() { "/" } else { &asked.path }) {
         Ok(path) => path,
@@ -117,7 +117,7 @@ pub(crate) async fn tree(
     };
     let mut tabs = TABS.into_iter().map(|(tab, _)| tab);
     let tab = tabs.find(|tab| *tab == asked.tab).unwrap_or(TABS[0].0);
-    let reader = site.reader();
+    let reader = context.reader();
     let level = reader.read(ClusterQuery::Level(path.clone(), asked.after.clone()));
     let (level, znode) = tokio::join!(level, reader.read(ClusterQuery::Znode(path.clone())));
     let (level, znode) = match (level.as_deref(), znode.as_deref()) {
@@ -126,13 +126,13 @@ pub(crate) async fn tree(
         _ => unreachable!("a znode answers a question about one"),
     };
     let files = match tab {
-        "files" => Some(files(&site, &path).await),
+        "files" => Some(files(&context, &path).await),
         _ => None,
     };
-    let frame = Frame::new(&site, &caller, "/tree", printable(path.as_str()));
-    let drifted = site.handle.snapshot().drifted;
-    let mut page = page(frame, &path, tab, (level, znode, &drifted), files);
-    page.levels = side_tree::levels(&site, &path).await;
+    let frame = Frame::new(&context, &caller, "/tree", printable(path.as_str()));
+    let drifted = context.handle.snapshot().drifted;
+    let mut page = page(frame, &path, tab, level, znode, &drifted, files);
+    page.levels = side_tree::levels(&context, &path).await;
 
     if tab == "data" && !level.children.is_empty() {
         let paths = level
@@ -140,8 +140,9 @@ pub(crate) async fn tree(
             .iter()
             .map(|child| path.join(&child.name))
             .collect();
-        if let Some(Answer::Values(values)) =
-            read_optional(&site, ClusterQuery::Values(paths)).await.as_deref()
+        if let Some(Answer::Values(values)) = read_optional(&context, ClusterQuery::Values(paths))
+            .await
+            .as_deref()
         {
             for (child, value) in page.children.iter_mut().zip(values) {
                 child.value = Some(value.clone());
@@ -155,7 +156,9 @@ fn page(
     frame: Frame,
     path: &ZnodePath,
     tab: &'static str,
-    (level, znode, drifted): (&LevelReport, &ZnodeDetails, &[ZnodePath]),
+    level: &LevelReport,
+    znode: &ZnodeDetails,
+    drifted: &[ZnodePath],
     files: Option<Files>,
 ) -> TreePage {
     let of = |path: &str, tab: &str| address("/tree", &[("path", path), ("tab", tab)]);
@@ -284,7 +287,7 @@ fn stat(znode: &ZnodeDetails) -> Vec<(&'static str, String)> {
     ]
 }
 
-async fn files(site: &RequestContext, path: &ZnodePath) -> Files {
+async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
     let nothing = |sentence: String| Files {
         sentence,
         differs: false,
@@ -299,7 +302,7 @@ async fn files(site: &RequestContext, path: &ZnodePath) -> Files {
         key: None,
         revision: None,
     };
-    match site.reader().read(question).await.as_deref() {
+    match context.reader().read(question).await.as_deref() {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
@@ -392,8 +395,8 @@ struct SearchPage<'a> {
     hits: Vec<(String, String, String)>,
 }
 
-async fn search(site: &RequestContext, caller: &Caller, text: &str) -> Response {
-    let answer = match site.reader().read(ClusterQuery::Search(text.to_owned())).await {
+async fn search(context: &RequestContext, caller: &Caller, text: &str) -> Response {
+    let answer = match context.reader().read(ClusterQuery::Search(text.to_owned())).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
@@ -409,7 +412,7 @@ async fn search(site: &RequestContext, caller: &Caller, text: &str) -> Response 
         )
     };
     let page = SearchPage {
-        frame: Frame::new(site, caller, "/tree", "Search"),
+        frame: Frame::new(context, caller, "/tree", "Search"),
         report,
         hits: report.hits.iter().map(hit).collect(),
     };

@@ -84,7 +84,8 @@ impl Hashing {
 
     /// Returns the hash of a node's children, each with the digest of its descendants.
     fn hash_children(&self, id: NodeId) -> TreeHash {
-        let (tree, mut parts) = (&self.desired.tree, Parts::default());
+        let tree = &self.desired.tree;
+        let mut parts = Parts::default();
         for child in tree.children(id) {
             parts.add(tree.name(child).as_bytes());
             parts.add(self.data(child));
@@ -95,7 +96,8 @@ impl Hashing {
 
     /// Returns the digest of 0.1.0, which knew tree files only; empty for a tree with anything else.
     fn of_first_release(&self) -> String {
-        let (desired, mut parts) = (&self.desired, Parts::default());
+        let desired = &self.desired;
+        let mut parts = Parts::default();
         let is_own = |rule: &OwnershipRule| rule.source == RuleSource::Repository;
         if !desired.mounted.is_empty()
             || !desired.acl_rules.is_empty()

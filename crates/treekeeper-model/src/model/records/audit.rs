@@ -22,7 +22,8 @@ impl EntryName {
     pub fn sorted(children: &[String]) -> Vec<EntryName> {
         let parse = |name: &String| {
             let (id, sequence) = name.rsplit_once('-')?;
-            let (id, sequence) = (id.to_owned(), sequence.parse().ok()?);
+            let id = id.to_owned();
+            let sequence = sequence.parse().ok()?;
             Some(EntryName { sequence, id })
         };
         let mut names: Vec<EntryName> = children.iter().filter_map(parse).collect();

@@ -85,7 +85,9 @@ impl PartName {
 
 impl fmt::Display for PartName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, part, bytes) = (history::name(self.number), self.part, self.bytes);
+        let number = history::name(self.number);
+        let part = self.part;
+        let bytes = self.bytes;
         let suffix = if self.is_data { "" } else { INDEX_SUFFIX };
         write!(formatter, "{number}-{part:05}-{bytes}{suffix}")
     }
@@ -262,7 +264,8 @@ fn indexes(located: Vec<BackupIndexEntry>, part_bytes: usize) -> impl Iterator<I
     const ENTRY_BYTES: usize = 70;
     let mut located = located.into_iter().peekable();
     std::iter::from_fn(move || {
-        let (mut znodes, mut bytes) = (Vec::new(), 0);
+        let mut znodes = Vec::new();
+        let mut bytes = 0;
         while let Some(one) = located.next_if(|one| bytes == 0 || bytes + one.path.len() < part_bytes) {
             bytes += one.path.len() + ENTRY_BYTES;
             znodes.push(one);
@@ -282,14 +285,16 @@ pub fn evicted(
     kept: &[Option<u64>],
 ) -> Option<Vec<PartName>> {
     let all = || stored.iter().chain(new.iter().map(|part| &part.name));
-    let (mut bytes, mut count): (usize, usize) = (all().map(|name| name.bytes).sum(), all().count());
+    let mut bytes: usize = all().map(|name| name.bytes).sum();
+    let mut count: usize = all().count();
     let mut evicted: Vec<PartName> = Vec::new();
     for name in stored.iter().filter(|name| !kept.contains(&Some(name.number))) {
         let is_begun = evicted.last().is_some_and(|last| last.number == name.number);
         if !is_begun && bytes <= bytes_max && count <= PARTS_MAX {
             break;
         }
-        (bytes, count) = (bytes - name.bytes, count - 1);
+        bytes -= name.bytes;
+        count -= 1;
         evicted.push(*name);
     }
     let can_be_sent = new.iter().all(|part| part.name.bytes <= PART_BYTES_LIMIT);
@@ -308,7 +313,8 @@ impl BackupIndexEntry {
     /// # Errors
     /// The first part that is needed and is missing or damaged.
     pub fn content<'a>(&self, part: impl Fn(usize) -> Option<&'a [u8]>) -> Result<Vec<u8>, usize> {
-        let (mut content, mut offset) = (Vec::new(), self.offset);
+        let mut content = Vec::new();
+        let mut offset = self.offset;
         let mut place = self.part;
         loop {
             let data = part(place).and_then(|data| data.get(offset..));
@@ -317,7 +323,8 @@ impl BackupIndexEntry {
             if content.len() == self.bytes {
                 return Ok(content);
             }
-            (place, offset) = (place + 1, 0);
+            place += 1;
+            offset = 0;
         }
     }
 }
@@ -384,7 +391,8 @@ mod tests {
 
     #[test]
     fn a_copy_is_no_more_open_than_its_original_its_store_or_a_secret() {
-        let (open, hardened) = ("world:anyone:cdrwa", "sasl:tk:cdrwa sasl:reader:r");
+        let open = "world:anyone:cdrwa";
+        let hardened = "sasl:tk:cdrwa sasl:reader:r";
         let copy = |original, store, is_secret| {
             part_acl(&copy_acl(&acl(original), is_secret), &acl(store))
                 .labels()

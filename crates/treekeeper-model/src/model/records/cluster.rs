@@ -237,7 +237,9 @@ impl ClusterReading {
     /// Only hosts that were online when the version was set count: the znode of an agent that has restarted since
     /// has the time of the restart, not the time of the deploy.
     pub fn converged(&self) -> Option<(String, i64)> {
-        let (node, version, commit) = (self.hosts_node.as_ref()?, self.version().ok()?, self.deployed()?);
+        let node = self.hosts_node.as_ref()?;
+        let version = self.version().ok()?;
+        let commit = self.deployed()?;
         let all_run_it = self.host_faults().is_empty() && self.hosts.iter().all(|host| host.runs(&version));
         if !version.is(&commit) || !all_run_it {
             return None;

@@ -43,7 +43,7 @@ pub struct Owed {
     pub kind: Kind,
     /// Whether any of the operations deployed a new commit, which the steps then judge.
     pub deploys: bool,
-    pub steps: Vec<Step>,
+    pub steps: Vec<FollowUpStep>,
     /// The last attempt since the newest operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<Attempt>,
@@ -52,7 +52,7 @@ pub struct Owed {
 /// One pending step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all = "kebab-case")]
-pub enum Step {
+pub enum FollowUpStep {
     Reload(Reload),
     /// The required `[[after_sync]]` commands with exactly these globs. Their `run` can be corrected while the step is
     /// pending.
@@ -158,7 +158,7 @@ impl Owed {
         for step in newer.steps {
             let same = self.steps.iter_mut().find(|it| it.name() == step.name());
             match (same, step) {
-                (Some(Step::Reload(older)), Step::Reload(newer)) => {
+                (Some(FollowUpStep::Reload(older)), FollowUpStep::Reload(newer)) => {
                     older.done = newer.done;
                     older
                         .untried_handlers
@@ -166,7 +166,7 @@ impl Owed {
                     older.untried_handlers.extend(newer.untried_handlers);
                     older.handlers.extend(newer.handlers);
                 }
-                (Some(Step::Hook { paths, .. }), Step::Hook { paths: newer, .. }) => {
+                (Some(FollowUpStep::Hook { paths, .. }), FollowUpStep::Hook { paths: newer, .. }) => {
                     paths.extend(newer);
                     *paths = bounded(std::mem::take(paths));
                 }
@@ -188,8 +188,8 @@ impl Owed {
     /// Returns the steps that are reloads.
     pub fn reloads(&self) -> Vec<&Reload> {
         let reloads = self.steps.iter().filter_map(|step| match step {
-            Step::Reload(reload) => Some(reload),
-            Step::Hook { .. } => None,
+            FollowUpStep::Reload(reload) => Some(reload),
+            FollowUpStep::Hook { .. } => None,
         });
         reloads.collect()
     }
@@ -207,18 +207,18 @@ impl Attempt {
     }
 }
 
-impl Step {
+impl FollowUpStep {
     /// Returns the step of a hook. Paths that do not fit into a record are replaced by their ancestors.
-    pub fn hook(globs: Vec<String>, paths: BTreeSet<ZnodePath>) -> Step {
+    pub fn hook(globs: Vec<String>, paths: BTreeSet<ZnodePath>) -> FollowUpStep {
         let paths = bounded(paths);
-        Step::Hook { globs, paths }
+        FollowUpStep::Hook { globs, paths }
     }
 
     /// Returns the name that identifies the step; safe to print.
     pub fn name(&self) -> String {
         let name = match self {
-            Step::Reload(reload) => format!("the reload for {}", reload.configset.as_str()),
-            Step::Hook { globs, .. } => format!("the after_sync command for {}", globs.join(" ")),
+            FollowUpStep::Reload(reload) => format!("the reload for {}", reload.configset.as_str()),
+            FollowUpStep::Hook { globs, .. } => format!("the after_sync command for {}", globs.join(" ")),
         };
         printable(&name).into_owned()
     }
@@ -335,7 +335,7 @@ impl FollowUps {
         if failed.is_some() && owed.refused() == failed {
             return None;
         }
-        let names: Vec<String> = owed.steps.iter().map(Step::name).collect();
+        let names: Vec<String> = owed.steps.iter().map(FollowUpStep::name).collect();
         let verb = if names.len() == 1 { "is" } else { "are" };
         let why = owed.attempt.as_ref().map(|it| {
             let end = if it.is_last_automatic() {
@@ -372,8 +372,8 @@ mod tests {
             kind,
             deploys: kind == Kind::Sync,
             steps: vec![
-                Step::Reload(reload),
-                Step::hook(vec!["/app/**".to_owned()], paths),
+                FollowUpStep::Reload(reload),
+                FollowUpStep::hook(vec!["/app/**".to_owned()], paths),
             ],
             attempt: None,
         }

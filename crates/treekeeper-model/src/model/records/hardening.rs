@@ -193,7 +193,8 @@ mod tests {
 
     /// Returns the ACL that the host `a` gives a new znode.
     fn inherited(path: &'static str, model: &str, principals: Option<&str>) -> String {
-        let (path, principals) = (ZnodePath::fixed(path), principals.map(acl));
+        let path = ZnodePath::fixed(path);
+        let principals = principals.map(acl);
         let inheritance = Inheritance {
             path: &path,
             area: HardeningArea::of(&path, &ZnodePath::fixed("/hosts")).unwrap(),

@@ -118,13 +118,15 @@ impl Pause {
 
     /// Describes the paused activity, the end, the author and the reason in one sentence; safe to print.
     pub fn reported(&self) -> String {
-        let ((what, are), details) = (self.what(), self.details());
+        let (what, are) = self.what();
+        let details = self.details();
         printable(&format!("{what} {are} paused {details}.")).into_owned()
     }
 
     /// Describes the pause as a line of a list.
     pub fn line(&self) -> String {
-        let ((what, _), details) = (self.what(), self.details());
+        let (what, _) = self.what();
+        let details = self.details();
         let (first, rest) = what.split_at(1);
         printable(&format!("{}{rest} {details}", first.to_lowercase())).into_owned()
     }

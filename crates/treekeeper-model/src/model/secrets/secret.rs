@@ -52,7 +52,8 @@ pub fn is_secret_place(path: &ZnodePath, extra: &SecretNames) -> bool {
     if crate::model::backup::is_backup(path) {
         return true;
     }
-    let (own, mut above) = (path.name(), path.names().rev().skip(1));
+    let own = path.name();
+    let mut above = path.names().rev().skip(1);
     // `api.key` may be stored as `api/key`.
     let parent = path
         .names()
@@ -144,7 +145,8 @@ pub fn bytes_without_secrets<'a>(
     if found.is_empty() {
         return Cow::Borrowed(bytes);
     }
-    let (mut out, mut end) = (Vec::with_capacity(bytes.len()), 0);
+    let mut out = Vec::with_capacity(bytes.len());
+    let mut end = 0;
     for range in found
         .into_iter()
         .map(|range| range.start + skipped..range.end + skipped)

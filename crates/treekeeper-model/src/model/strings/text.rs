@@ -309,8 +309,10 @@ mod tests {
     #[test]
     fn long_and_short_texts_are_the_same_to_everybody_else() {
         for length in [0, 1, SHORT_MAX - 1, SHORT_MAX, SHORT_MAX + 1, 1_000] {
-            let (text, longer) = ("x".repeat(length), "x".repeat(length + 1));
-            let (one, two) = (Text::from(text.as_str()), Text::from(longer.as_str()));
+            let text = "x".repeat(length);
+            let longer = "x".repeat(length + 1);
+            let one = Text::from(text.as_str());
+            let two = Text::from(longer.as_str());
             assert_eq!(one.as_str(), Some(text.as_str()));
             assert_eq!(one, Text::from(text.clone()));
             assert_eq!(one, Text::from_code_points(text.chars().map(u32::from)));

@@ -87,7 +87,8 @@ impl From<Box<[u8]>> for SharedBytes {
 
 impl PartialEq for SharedBytes {
     fn eq(&self, other: &SharedBytes) -> bool {
-        let (mine, theirs) = (self.as_slice(), other.as_slice());
+        let mine = self.as_slice();
+        let theirs = other.as_slice();
         // Shared bytes need no comparison.
         std::ptr::eq(mine, theirs) || mine == theirs
     }

@@ -323,9 +323,11 @@ impl Acl {
     /// Returns the ACL with each masked digest replaced by the known digests of the same user, and the permissions of
     /// the entries that are dropped because no digest is known.
     pub fn unmasked(&self, known: &[Identity]) -> (Acl, i32) {
-        let (mut grants, mut hidden) = (Vec::new(), 0);
+        let mut grants = Vec::new();
+        let mut hidden = 0;
         for entry in &self.0 {
-            let (identity, count) = (entry.identity(), grants.len());
+            let identity = entry.identity();
+            let count = grants.len();
             if entry.is_masked() {
                 let is_meant =
                     |it: &&Identity| it.label() == identity.label() && !it.id.ends_with(MASKED_HASH);

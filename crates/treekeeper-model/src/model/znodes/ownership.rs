@@ -57,12 +57,12 @@ pub struct Ownership(Option<Arc<Index>>);
 struct Index {
     rules: Vec<OwnershipRule>,
     /// The nodes of the trie, the root first.
-    nodes: Vec<Node>,
+    nodes: Vec<RuleNode>,
     has_ignores: bool,
 }
 
 #[derive(Default)]
-struct Node {
+struct RuleNode {
     literal: BTreeMap<Box<str>, usize>,
     /// Names with a `*`.
     patterns: BTreeMap<Box<str>, usize>,
@@ -113,7 +113,8 @@ impl OwnershipRule {
 
     /// Returns the warning about a znode that the files define and this rule ignores; safe to print.
     pub fn overriding(&self, path: &ZnodePath) -> String {
-        let (path, glob) = (printable(path.as_str()), printable(&self.written));
+        let path = printable(path.as_str());
+        let glob = printable(&self.written);
         format!(
             "{path} is defined in the files but never synced, because it matches {glob} in `ownership.ignore`"
         )
@@ -142,7 +143,8 @@ impl fmt::Display for OwnershipRule {
             RuleSource::Repository => "repository",
             RuleSource::Configuration => "configuration",
         };
-        let (glob, key) = (printable(&self.written), self.share.key());
+        let glob = printable(&self.written);
+        let key = self.share.key();
         write!(
             formatter,
             "treekeeper {effect} ({glob} in `{key}` of {section} in the {source})"
@@ -156,7 +158,7 @@ impl Ownership {
         if rules.is_empty() {
             return Ownership(None);
         }
-        let mut nodes = vec![Node::default()];
+        let mut nodes = vec![RuleNode::default()];
         for (place, rule) in rules.iter().enumerate() {
             let base = rule.base.names().map(|name| (name, false));
             let glob = rule.glob.as_str()[1..].split('/');
@@ -169,9 +171,9 @@ impl Ownership {
                     (false, true) => nodes[at].patterns.entry(name.into()).or_insert(new),
                     (false, false) => nodes[at].literal.entry(name.into()).or_insert(new),
                 };
-                nodes.extend((next == new).then(|| Node {
+                nodes.extend((next == new).then(|| RuleNode {
                     repeats,
-                    ..Node::default()
+                    ..RuleNode::default()
                 }));
                 next
             });

@@ -188,7 +188,8 @@ impl ZnodePath {
 impl Ord for ZnodePath {
     /// Orders name by name, so that a znode's descendants come right after it: a slash is less than any other byte.
     fn cmp(&self, other: &ZnodePath) -> std::cmp::Ordering {
-        let (left, right) = (self.0.as_bytes(), other.0.as_bytes());
+        let left = self.0.as_bytes();
+        let right = other.0.as_bytes();
         let differ = left.iter().zip(right).position(|(left, right)| left != right);
         let place = differ.unwrap_or(left.len().min(right.len()));
         let rank = |path: &[u8]| path.get(place).map(|byte| (*byte != b'/', *byte));

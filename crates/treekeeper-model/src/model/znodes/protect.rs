@@ -168,17 +168,20 @@ fn pass_over(parts: &[&str], reached: &mut [bool]) {
 
 /// Matches one name; every `*` is tried as short as possible first, and the last one grows.
 pub fn name_matches(pattern: &[u8], name: &[u8]) -> bool {
-    let (mut at, mut from) = (0, 0);
+    let mut at = 0;
+    let mut from = 0;
     let mut star: Option<(usize, usize)> = None;
     while from < name.len() {
         if pattern.get(at) == Some(&b'*') {
             star = Some((at, from));
             at += 1;
         } else if pattern.get(at) == Some(&name[from]) {
-            (at, from) = (at + 1, from + 1);
+            at += 1;
+            from += 1;
         } else if let Some((place, matched)) = star {
             star = Some((place, matched + 1));
-            (at, from) = (place + 1, matched + 1);
+            at = place + 1;
+            from = matched + 1;
         } else {
             return false;
         }

@@ -23,7 +23,7 @@ const ROOT: NodeId = NodeId(0);
 const PAGE_NODES: usize = 512;
 
 #[derive(Clone, Debug)]
-struct Node<T> {
+struct TreeNode<T> {
     /// Where the name begins and ends in [`Page::names`].
     name: (u32, u32),
     parent: NodeId,
@@ -41,7 +41,7 @@ struct Branch {
 
 #[derive(Clone, Debug)]
 struct Page<T> {
-    nodes: Vec<Node<T>>,
+    nodes: Vec<TreeNode<T>>,
     /// All names in one text: a million small ones would take longer to free than to read.
     names: String,
 }
@@ -106,13 +106,14 @@ impl ExactSizeIterator for Children<'_> {}
 impl<T> Tree<T> {
     /// Returns a tree of one root that holds `content`.
     pub fn new(content: T) -> Tree<T> {
-        let root = Node {
+        let root = TreeNode {
             name: (0, 0),
             parent: ROOT,
             branch: None,
             content,
         };
-        let (nodes, names) = (vec![root], String::new());
+        let nodes = vec![root];
+        let names = String::new();
         Tree(Arc::new(Pages {
             pages: vec![Arc::new(Page { nodes, names })],
             attached: 0,
@@ -131,7 +132,7 @@ impl<T> Tree<T> {
     }
 
     #[inline]
-    fn node(&self, id: NodeId) -> &Node<T> {
+    fn node(&self, id: NodeId) -> &TreeNode<T> {
         &self.page(id).nodes[id.0 as usize % PAGE_NODES]
     }
 
@@ -197,8 +198,10 @@ impl<T> Tree<T> {
     /// Appends the node's path to `text`; that of the root is `/`.
     pub fn spell(&self, id: NodeId, text: &mut String) {
         // Deeper nodes than any real tree has take an allocation.
-        let (mut some, mut more) = ([ROOT; 16], Vec::new());
-        let (mut at, mut depth) = (id, 0);
+        let mut some = [ROOT; 16];
+        let mut more = Vec::new();
+        let mut at = id;
+        let mut depth = 0;
         while at != self.root() {
             match some.get_mut(depth) {
                 Some(place) => *place = at,

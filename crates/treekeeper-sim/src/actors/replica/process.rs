@@ -111,7 +111,7 @@ impl Process {
             world.sleep(world.between(MILLISECOND, 400 * MILLISECOND)).await;
             let mut outbox = fleet.clusters[*cluster].outbox.borrow_mut();
             if let Some(status) = &*status.take() {
-                outbox.observe(status, (clock.time(), ""), &sinks);
+                outbox.observe(status, clock.time(), "", &sinks);
             }
             for message in outbox.waiting(&sinks[0].name) {
                 if let Content::News(news) = &message.content {
@@ -168,7 +168,7 @@ impl Process {
     }
 
     fn waits(&self, span: Duration, role: Option<Role>) {
-        let standing = match role {
+        let health = match role {
             None => Standing::Away,
             Some(Role::Standby) => Standing::Standby,
             Some(Role::Leader) => Standing::Leader,
@@ -176,7 +176,7 @@ impl Process {
         let until = self.0.world.now() + Clock::in_world(span);
         self.0
             .world
-            .with_checker(|checker| checker.daemon_waits(self.0.id, until, standing));
+            .with_checker(|checker| checker.daemon_waits(self.0.id, until, health));
     }
 }
 
@@ -204,14 +204,14 @@ impl daemon::Process for Process {
             target: status.target.clone(),
             reasons: status.blockers.clone(),
             is_locked_out: known
-                .look
+                .poll
                 .as_ref()
-                .is_some_and(|look| look.codes.contains(&Code::LOCK_HELD)),
+                .is_some_and(|poll| poll.codes.contains(&Code::LOCK_HELD)),
             drift_at: drift_at.map(|at| at.as_second() as Micros * DAEMON_SECOND),
         };
         world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", status.sentence));
         world.with_checker(|checker| checker.published(*id, published));
-        let is_unknown = known.away.is_some() && status.state == Condition::Unknown;
+        let is_unknown = known.outage.is_some() && status.state == Condition::Unknown;
         self.0
             .status
             .set(Some(status).filter(|_| !known.is_standby && !is_unknown));

@@ -14,7 +14,7 @@ use treekeeper_core::controller::{
 };
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::follow_up::{Owed, Step, StepResult};
+use treekeeper_core::model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
@@ -268,7 +268,7 @@ impl controller::Service for Service {
         let _running = Running(&scene.world, number);
         let drive = drive(scene, self.rules.lock, &ask, number, &mut mirror);
         let driven = run
-            .link
+            .connection
             .lend(async |session| Box::pin(run_on(Some(session), operation, number, drive)).await);
         let mut receipt = driven.await.receipt;
         self.mirror.replace(mirror);
@@ -305,7 +305,7 @@ impl controller::Service for Service {
                 "daemon: queued rollbacks",
             ),
             Action::Restore(body) => {
-                let saved = self.read_backup(run.link.session(), body.number).await?;
+                let saved = self.read_backup(run.connection.session(), body.number).await?;
                 (
                     restore::run(service, saved, run).await?.0,
                     "daemon: queued restores",
@@ -416,7 +416,8 @@ impl controller::Service for Service {
     async fn run_steps(
         &self,
         _: (&Session, &()),
-        (owed, _): (&Owed, &ClusterReading),
+        owed: &Owed,
+        _: &ClusterReading,
         receipt: &mut Receipt,
     ) -> Round {
         let scene = self.scene();
@@ -432,7 +433,11 @@ impl controller::Service for Service {
                 .retain(|(_, result)| !matches!(result, StepResult::NoVerdict(_)));
         }
 
-        for step in owed.steps.iter().filter(|step| matches!(step, Step::Hook { .. })) {
+        for step in owed
+            .steps
+            .iter()
+            .filter(|step| matches!(step, FollowUpStep::Hook { .. }))
+        {
             let result = match self.probe(&[Harm::Refused]).await {
                 _ if !scene.is_calm.get() && scene.world.below(8) == 0 => {
                     StepResult::NoVerdict("no answer".to_owned())

@@ -5,12 +5,12 @@ use super::super::lexer::Kind;
 use super::super::limits::NESTING_MAX;
 use super::super::sequence::concatenate;
 use super::super::value::PyValue;
-use super::{Expr, KEYWORDS, Node, Parser, unsupported};
+use super::{Expr, KEYWORDS, Parser, SyntaxNode, unsupported};
 use crate::code::Code;
 use crate::expression::error::limit;
 
 impl Parser<'_> {
-    pub(super) fn trailers(&mut self) -> EvalResult<Node> {
+    pub(super) fn trailers(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let mut node = self.atom()?;
         let mut count = 0;
@@ -32,7 +32,7 @@ impl Parser<'_> {
 
     /// Skips a call, which is refused only if it is evaluated. If the callee is itself refused, its error is
     /// the better one.
-    fn call(&mut self, start: usize, callee: Node) -> EvalResult<Node> {
+    fn call(&mut self, start: usize, callee: SyntaxNode) -> EvalResult<SyntaxNode> {
         self.advance();
         while !self.is_operator(")") {
             while self.take_operator("*") || self.take_operator("**") {}
@@ -54,7 +54,7 @@ impl Parser<'_> {
         ))
     }
 
-    fn attribute(&mut self, start: usize, owner: Node) -> EvalResult<Node> {
+    fn attribute(&mut self, start: usize, owner: SyntaxNode) -> EvalResult<SyntaxNode> {
         self.advance();
         if !matches!(self.peek(), Kind::Name(_)) {
             return Err(self.unexpected());
@@ -69,7 +69,7 @@ impl Parser<'_> {
         Ok(self.refused(start, Code::ATTRIBUTE, "attributes are not supported", help))
     }
 
-    fn refused(&self, start: usize, code: Code, message: &str, help: &str) -> Node {
+    fn refused(&self, start: usize, code: Code, message: &str, help: &str) -> SyntaxNode {
         let mut node = self.node(start, Expr::Tuple(Vec::new()));
         let error = ExpressionError::new(code, message)
             .with_help(help)
@@ -78,9 +78,9 @@ impl Parser<'_> {
         node
     }
 
-    fn subscript(&mut self, start: usize, owner: Node) -> EvalResult<Node> {
+    fn subscript(&mut self, start: usize, owner: SyntaxNode) -> EvalResult<SyntaxNode> {
         self.advance();
-        let mut parts: [Option<Node>; 3] = [None, None, None];
+        let mut parts: [Option<SyntaxNode>; 3] = [None, None, None];
         let mut colons = 0;
         if self.is_operator("]") {
             return Err(self.unexpected());
@@ -108,7 +108,7 @@ impl Parser<'_> {
         Ok(self.node(start, expr))
     }
 
-    fn atom(&mut self) -> EvalResult<Node> {
+    fn atom(&mut self) -> EvalResult<SyntaxNode> {
         let start = self.span().start;
         let is_string = matches!(self.peek(), Kind::String(_));
         if let Some(value) = self.take_value() {
@@ -130,7 +130,7 @@ impl Parser<'_> {
         }
     }
 
-    fn adjacent_strings(&mut self, start: usize, first: PyValue) -> EvalResult<Node> {
+    fn adjacent_strings(&mut self, start: usize, first: PyValue) -> EvalResult<SyntaxNode> {
         let mut value = first;
         while matches!(self.peek(), Kind::String(_)) {
             let span = self.span();
@@ -141,7 +141,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Value(value)))
     }
 
-    fn name(&mut self, start: usize, name: &str) -> EvalResult<Node> {
+    fn name(&mut self, start: usize, name: &str) -> EvalResult<SyntaxNode> {
         let value = match name {
             "None" | "null" => PyValue::None,
             "True" | "true" => PyValue::Bool(true),
@@ -169,7 +169,7 @@ impl Parser<'_> {
     }
 
     /// `()`, `(a)`, `(a, b)`, `[]`, `[a, b]`.
-    fn brackets(&mut self, start: usize, close: &str) -> EvalResult<Node> {
+    fn brackets(&mut self, start: usize, close: &str) -> EvalResult<SyntaxNode> {
         self.advance();
         let mut items = Vec::new();
         let mut has_comma = false;
@@ -190,7 +190,7 @@ impl Parser<'_> {
                 let inner = items.remove(0);
                 // Brackets make a number an operand like any other: see `sign`.
                 let span = self.node(start, Expr::Tuple(Vec::new())).span;
-                Ok(Node {
+                Ok(SyntaxNode {
                     expr: inner.expr,
                     span,
                 })
@@ -199,7 +199,7 @@ impl Parser<'_> {
         }
     }
 
-    fn dict(&mut self, start: usize) -> EvalResult<Node> {
+    fn dict(&mut self, start: usize) -> EvalResult<SyntaxNode> {
         self.advance();
         let mut entries = Vec::new();
         while !self.is_operator("}") {

@@ -115,7 +115,8 @@ impl MountGroup {
         for above in std::iter::successors(at.parent(), ZnodePath::parent) {
             *tree.content_mut(tree.find(&above)?) = Part::AncestorOnly;
         }
-        (self.layers[0].tree, self.warnings) = (tree, warnings);
+        self.layers[0].tree = tree;
+        self.warnings = warnings;
         Some(())
     }
 }
@@ -149,10 +150,13 @@ impl Layer {
             return None;
         }
 
-        let (tree, mut parent, mut name) = (&mut self.tree, above, top);
+        let tree = &mut self.tree;
+        let mut parent = above;
+        let mut name = top;
         for next in path.split('/').filter(|name| !name.is_empty()) {
             let is_reserved = name == NODE_DATA_FILE && parent != above;
-            (parent, name) = (tree.child_or(parent, name, Part::Directory(None)), next);
+            parent = tree.child_or(parent, name, Part::Directory(None));
+            name = next;
             (!is_reserved && matches!(tree.content(parent), Part::Directory(_))).then_some(())?;
         }
         GitFilterOutput::of(&data).is_none().then_some(())?;
@@ -172,7 +176,8 @@ impl Layer {
     /// Removes a file, and the directories that are empty without it.
     fn remove(&mut self, path: &str) -> Option<()> {
         self.strays.remove(path);
-        let (tree, mut names) = (&mut self.tree, path.split('/').filter(|name| !name.is_empty()));
+        let tree = &mut self.tree;
+        let mut names = path.split('/').filter(|name| !name.is_empty());
         let mut id = tree.find(&self.declared.mount.at)?;
         id = names.try_fold(id, |id, name| match name {
             NODE_DATA_FILE => Some(id),

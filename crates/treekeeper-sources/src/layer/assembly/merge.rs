@@ -28,7 +28,9 @@ pub(super) fn data<'a>(
     parts: impl Iterator<Item = (Origin, &'a Part)> + Clone,
     overlay: Overlay,
 ) -> Option<SharedBytes> {
-    let (mut last, mut mounted, mut needs_definition) = (None, None, false);
+    let mut last = None;
+    let mut mounted = None;
+    let mut needs_definition = false;
     for (origin, part) in parts.clone() {
         match (origin, part) {
             (Origin::File { .. }, Part::AncestorOnly) => needs_definition = true,
@@ -89,7 +91,8 @@ fn entries(part: &Part) -> Option<Vec<(Text, Value)>> {
     match part {
         Part::Bytes(bytes) => Some(vec![(Text::from("string_value"), Value::Bytes(bytes[..].into()))]),
         Part::Properties(json) | Part::Lone(json) => {
-            let (entries, mut again) = (decode(json).into_properties().into_entries(), Vec::new());
+            let entries = decode(json).into_properties().into_entries();
+            let mut again = Vec::new();
             write_json(&Value::Object(entries.clone()), &mut again);
             (again == **json).then_some(entries)
         }

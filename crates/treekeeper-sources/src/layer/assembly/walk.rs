@@ -47,8 +47,10 @@ struct Visit<'a> {
 impl<'a> Walk<'a> {
     /// Updates the tree; `None` if the sources may be invalid together.
     pub(super) fn run(mut self) -> Option<()> {
-        let (root, limits) = (self.tree.root(), &self.rules.layer_limits);
-        let (old, new) = (Some(root), Some(root));
+        let root = self.tree.root();
+        let limits = &self.rules.layer_limits;
+        let old = Some(root);
+        let new = Some(root);
         let mut stack = vec![Visit {
             id: root,
             writers: (0..self.sources.len())
@@ -122,10 +124,13 @@ impl<'a> Walk<'a> {
 
     /// Updates one child; returns it if any descendant may have changed.
     fn update(&mut self, parent: &Visit<'a>, writers: &[Writer<'a>]) -> Option<Option<Visit<'a>>> {
-        let (name, sources, limits) = (writers[0].0, self.sources, &self.rules.layer_limits);
+        let name = writers[0].0;
+        let sources = self.sources;
+        let limits = &self.rules.layer_limits;
         let defines = |it: &&Writer<'_>| self.new_part(it).is_some_and(Part::is_defined);
         let mut definers = writers.iter().filter(defines).map(|(_, source, _)| *source);
-        let (first, second) = (definers.next(), definers.next());
+        let first = definers.next();
+        let second = definers.next();
         if parent.depth == 0 {
             self.set_scope(name, first.map(|first| sources[first].origin))?;
         }
@@ -146,7 +151,8 @@ impl<'a> Walk<'a> {
             .iter()
             .filter_map(|it| Some((sources[it.1].origin, self.new_part(it)?)));
         let data = merge::data(parts, self.rules.overlay)?;
-        let (depth, path_bytes) = (parent.depth + 1, parent.path_bytes + 1 + name.len());
+        let depth = parent.depth + 1;
+        let path_bytes = parent.path_bytes + 1 + name.len();
         if depth > limits.depth || path_bytes > limits.path_bytes || data.len() > limits.node_data_bytes {
             return None;
         }

@@ -19,7 +19,8 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
     let mut builder = Builder::default();
     // The text is valid, so the first byte of a token identifies it.
     while let Some(first) = text.as_bytes().get(start) {
-        let (rest, mut end) = (&text[start..], start + 1);
+        let rest = &text[start..];
+        let mut end = start + 1;
         match first {
             b'{' | b'[' => builder.begin(*first == b'{', 0, start..end)?,
             b'}' | b']' => builder.end()?,

@@ -31,7 +31,7 @@ pub(super) fn merge(mut parts: Vec<Vec<Leaf>>) -> Result<Vec<Leaf>, (usize, Faul
             later.check_pieces(name)?;
         }
         for (name, leaf) in names.into_iter().zip(part.iter()) {
-            later.add(name, (index, &leaf.at));
+            later.add(name, index, &leaf.at);
         }
         let mut stays = stays.into_iter();
         part.retain(|_| stays.next() == Some(true));
@@ -60,7 +60,7 @@ impl LaterKeys {
         }
     }
 
-    fn add(&mut self, name: String, (part, at): (usize, &Range<usize>)) {
+    fn add(&mut self, name: String, part: usize, at: &Range<usize>) {
         for (list, index) in indexes(&name) {
             if index == "0" {
                 self.lists.insert(list.to_owned());

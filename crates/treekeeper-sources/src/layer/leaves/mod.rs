@@ -126,7 +126,8 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
     if documents.iter().all(Vec::is_empty) {
         return Ok(Vec::new());
     }
-    let (mut active, mut faults) = (Vec::new(), Vec::new());
+    let mut active = Vec::new();
+    let mut faults = Vec::new();
     for document in documents {
         faults.extend(repeated(&document));
         match profiles::select(document, mount.profiles.as_deref()) {
@@ -172,7 +173,8 @@ fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
             help: "a name must not be empty or contain control characters",
         });
     }
-    let (bytes, allowed) = (leaf.text.len(), limits.node_data_bytes);
+    let bytes = leaf.text.len();
+    let allowed = limits.node_data_bytes;
     (bytes > allowed).then(|| Fault {
         code: Code::DATA_TOO_LONG,
         message: format!(

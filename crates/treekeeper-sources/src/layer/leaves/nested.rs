@@ -50,7 +50,8 @@ struct Flattener<'a> {
 
 impl Flattener<'_> {
     fn document(&self, top: usize) -> Result<Vec<Leaf>, Fault> {
-        let (node, mut leaves) = (&self.graph.nodes[top], Vec::new());
+        let node = &self.graph.nodes[top];
+        let mut leaves = Vec::new();
         let not_a_map = |what| {
             Fault::syntax(
                 format!("the file contains {what}, not a map of keys"),
@@ -67,7 +68,8 @@ impl Flattener<'_> {
     }
 
     fn map(&self, entries: &[(usize, usize)], parent: &str, leaves: &mut Vec<Leaf>) -> Result<(), Fault> {
-        let (nodes, allowed) = (&self.graph.nodes, self.limits.child_names_bytes);
+        let nodes = &self.graph.nodes;
+        let allowed = self.limits.child_names_bytes;
         let mut bytes = 0;
         for (key, value) in entries {
             let at = &nodes[*key].at;
@@ -109,7 +111,8 @@ impl Flattener<'_> {
         (path, at): (String, &Range<usize>),
         leaves: &mut Vec<Leaf>,
     ) -> Result<(), Fault> {
-        let (bytes, allowed) = (path.len(), self.limits.path_bytes);
+        let bytes = path.len();
+        let allowed = self.limits.path_bytes;
         if bytes > allowed {
             return Err(Fault {
                 code: Code::PATH_TOO_LONG,
@@ -129,7 +132,8 @@ impl Flattener<'_> {
             }
             _ => {
                 let text = node.spelling().filter(|_| !node.is_null()).unwrap_or_default();
-                let (text, at) = (text.to_owned(), at.clone());
+                let text = text.to_owned();
+                let at = at.clone();
                 leaves.push(Leaf { path, text, at });
             }
         }

@@ -36,7 +36,7 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
         let has_children = tree
             .children(id)
             .any(|child| tree.content(child).ephemeral_owner.is_none());
-        if let Some(reason) = reason(tree, (start, id), limits) {
+        if let Some(reason) = reason(tree, start, id, limits) {
             printed.left_out.push(LeftOut {
                 path: tree.path(id),
                 below: tree.walk_from(id).count() - 1,
@@ -45,7 +45,8 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
             continue;
         }
         let text = std::str::from_utf8(&node.data).unwrap_or_default();
-        let (indent, name) = ("  ".repeat(depth), scalar(tree.name(id)));
+        let indent = "  ".repeat(depth);
+        let name = scalar(tree.name(id));
         // Writing to a string never fails.
         let _ = match text {
             "" => writeln!(printed.text, "{indent}{name}:"),
@@ -60,11 +61,12 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
 }
 
 /// Returns why a znode below `start` can't be a key.
-fn reason(tree: &LiveTree, (start, id): (NodeId, NodeId), limits: &LayerLimits) -> Option<String> {
+fn reason(tree: &LiveTree, start: NodeId, id: NodeId, limits: &LayerLimits) -> Option<String> {
     let node = tree.content(id);
     let path = tree.path(id);
     let key = path.as_str()[tree.path(start).as_str().len()..].trim_start_matches('/');
-    let (bytes, allowed) = (node.data.len(), limits.node_data_bytes);
+    let bytes = node.data.len();
+    let allowed = limits.node_data_bytes;
     if node.is_unread() {
         Some("its ACL does not allow reading it".to_owned())
     } else if let Err(error) = check_name(tree.name(id)) {

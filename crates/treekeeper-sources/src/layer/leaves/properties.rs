@@ -121,7 +121,9 @@ impl Source<'_> {
 
     /// Starts a document at each separator among the comments before an entry.
     fn documents<'e>(&self, entries: &'e [Entry]) -> Vec<Document<'e>> {
-        let (mut all, mut document, mut at) = (Vec::new(), Document::default(), 0);
+        let mut all = Vec::new();
+        let mut document = Document::default();
+        let mut at = 0;
         for entry in entries {
             let lines: Vec<&str> = self.text[at..entry.start].split_inclusive('\n').collect();
             let sign = |number: usize| lines.get(number)?.trim_start_matches(BLANKS).chars().next();
@@ -172,7 +174,8 @@ impl Source<'_> {
 
     /// Returns the leaves of an entry: one, or the items of `name[]=a,b`.
     fn leaves_of(&self, entry: &Entry, separator: Separator) -> Result<Vec<Leaf>, Fault> {
-        let (key, at) = (&entry.key, self.line(entry.start));
+        let key = &entry.key;
+        let at = self.line(entry.start);
         if key.is_empty() {
             return Err(Fault::syntax("the line has no key", at));
         }

@@ -110,7 +110,8 @@ fn name_reason(name: &str) -> Option<String> {
 }
 
 fn data_reason(data: &[u8], limits: &LayerLimits) -> Option<String> {
-    let (bytes, allowed) = (data.len(), limits.node_data_bytes);
+    let bytes = data.len();
+    let allowed = limits.node_data_bytes;
     if bytes > allowed {
         return Some(format!(
             "it has {bytes} bytes, and limits.node_data_bytes is {allowed}"

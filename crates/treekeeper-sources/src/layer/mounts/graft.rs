@@ -35,7 +35,8 @@ pub fn mount(
     };
     // Outer mounts come first, so that only ancestors of mounts are ever created implicitly.
     mounts.sort_by(|(left, _), (right, _)| left.mount.at.cmp(&right.mount.at));
-    let (mut before, mut all_warnings) = (Vec::new(), Vec::new());
+    let mut before = Vec::new();
+    let mut all_warnings = Vec::new();
     for layers in mounts.chunk_by_mut(|(below, _), (above, _)| below.is_layer_below(above)) {
         let (files, warnings) = match layers[0].0.mount.layout {
             Layout::Files => joined_files(layers),
@@ -106,7 +107,8 @@ pub fn plan_warnings(warnings: &[Diagnostic]) -> Vec<String> {
 
 /// Returns a warning as one line, without the excerpt that may hold a secret.
 fn one_line(warning: &Diagnostic) -> String {
-    let (file, line) = (&warning.primary.source.name, warning.place().0);
+    let file = &warning.primary.source.name;
+    let line = warning.place().0;
     let help = warning.help.as_deref().unwrap_or_default();
     printable(&format!("{file}:{line}: {}; {help}", warning.message)).into_owned()
 }
@@ -242,7 +244,8 @@ impl Grafter<'_> {
 
     /// Checks the limits of the subtree mounted at `top`.
     fn check(&mut self, declared: &DeclaredMount, top: NodeId) {
-        let (tree, limits) = (&self.desired.tree, self.limits);
+        let tree = &self.desired.tree;
+        let limits = self.limits;
         let mut found = Vec::new();
         let mut say = |limit: Limit, at: ZnodePath, numbers: (usize, usize)| {
             found.push(refusal::limit(declared, limit, &at, numbers));

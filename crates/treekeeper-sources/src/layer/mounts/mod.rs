@@ -105,7 +105,8 @@ impl DeclaredMount {
     /// Returns whether another declaration is a layer over this mount: it is from another directory, for the same
     /// znode.
     pub(super) fn is_layer_below(&self, other: &DeclaredMount) -> bool {
-        let (mount, above) = (&self.mount, &other.mount);
+        let mount = &self.mount;
+        let above = &other.mount;
         mount.at == above.at && mount.layout == above.layout && self.beside != other.beside
     }
 
@@ -224,7 +225,7 @@ fn fault(
         return Some(refusal::bad_name(declared, name));
     }
     let allowed = limits.node_data_bytes;
-    (one.bytes > allowed as u64).then(|| refusal::too_large(declared, name, (one.bytes, allowed)))
+    (one.bytes > allowed as u64).then(|| refusal::too_large(declared, name, one.bytes, allowed))
 }
 
 /// Returns whether a file of the mounted directory is one that treekeeper itself reads.

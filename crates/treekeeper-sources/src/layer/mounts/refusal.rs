@@ -146,7 +146,7 @@ pub(super) fn bad_name(declared: &DeclaredMount, name: &str) -> Diagnostic {
 }
 
 /// Returns the diagnostic for a file that exceeds the size limit of a znode's data.
-pub(super) fn too_large(declared: &DeclaredMount, name: &str, (bytes, allowed): (u64, usize)) -> Diagnostic {
+pub(super) fn too_large(declared: &DeclaredMount, name: &str, bytes: u64, allowed: usize) -> Diagnostic {
     let path = path(declared, name);
     diagnostic(
         Code::DATA_TOO_LONG,

@@ -85,6 +85,6 @@ impl<'a> Inspector<'a> {
             (None, None) => return None,
         };
         let is_wanted = mount.is_none_or(|it| it.has_content_warnings);
-        Some(is_wanted.then(|| Finding::of_content(code, path, data, (at, &problem), self.secrets)))
+        Some(is_wanted.then(|| Finding::of_content(code, path, data, at, &problem, self.secrets)))
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::Rule;
 use crate::code::Code;
-use crate::document::outline::{self, Node};
+use crate::document::outline::{self, OutlineNode};
 use crate::document::{Document, Format, SyntaxError};
 use crate::model::secret::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
@@ -122,7 +122,8 @@ impl Finding {
         code: Code,
         path: &ZnodePath,
         data: &SharedBytes,
-        (at, problem): (usize, &str),
+        at: usize,
+        problem: &str,
         secrets: &SecretNames,
     ) -> Finding {
         let document = Document::new(
@@ -271,7 +272,7 @@ fn secret_spans(path: &ZnodePath, document: &Document<'_>, secrets: &SecretNames
 }
 
 /// Adds the spans of the values that are masked in `masked`.
-fn add_masked(node: &Node, masked: &Value, found: &mut Vec<Range<usize>>) {
+fn add_masked(node: &OutlineNode, masked: &Value, found: &mut Vec<Range<usize>>) {
     if masked.as_str() == Some(MASK) {
         let quote = usize::from(matches!(
             node.kind,
@@ -292,7 +293,8 @@ fn masked(text: &str, hidden: &[Range<usize>], span: &Range<usize>) -> (String, 
         let limit = (0..=limit.min(text.len()))
             .rfind(|at| text.is_char_boundary(*at))
             .unwrap_or(0);
-        let (mut out, mut end) = (String::new(), 0);
+        let mut out = String::new();
+        let mut end = 0;
         for secret in hidden.iter().filter(|secret| secret.start < limit) {
             out.push_str(&text[end..secret.start]);
             end = secret.end.min(limit);

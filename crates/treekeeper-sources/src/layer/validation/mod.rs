@@ -132,7 +132,8 @@ impl Checks {
     /// # Errors
     /// Schemas that are missing or invalid, or that refer to anything outside of the repository.
     pub fn compile(rules: Vec<Rule>, read: &mut ReadSchema<'_>) -> Result<Checks, Vec<Diagnostic>> {
-        let (mut checks, mut wrong) = (Checks::default(), Vec::new());
+        let mut checks = Checks::default();
+        let mut wrong = Vec::new();
         let mut compiled = BTreeMap::new();
         for rule in rules {
             let validator = rule.schema.as_ref().and_then(|(file, named)| {
@@ -173,7 +174,8 @@ impl Checks {
         let mut found = Vec::new();
         for (rule, validator) in &self.rules {
             for id in rule.znodes(desired, changed.as_deref()) {
-                let (path, data) = (desired.tree.path(id), &desired.tree.content(id).data);
+                let path = desired.tree.path(id);
+                let data = &desired.tree.content(id).data;
                 match desired.encrypted.get(&path) {
                     _ if found.len() >= FINDINGS_MAX => break,
                     // No schema applies: its verdicts would let a committer search for the secret.
@@ -209,7 +211,8 @@ impl Checks {
 
     /// Returns the warnings about the data of all znodes.
     pub fn content_warnings(&self, desired: &DesiredTree, secrets: &SecretNames) -> Vec<Finding> {
-        let (globs, tree) = (self.globs(), &desired.tree);
+        let globs = self.globs();
+        let tree = &desired.tree;
         let mut inspector = Inspector::new(desired, &globs, secrets);
         let candidates = tree
             .walk()

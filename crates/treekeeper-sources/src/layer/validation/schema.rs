@@ -179,7 +179,8 @@ fn address_of(path: &str) -> String {
 fn path_of(address: &str, parts: &[Part]) -> Option<String> {
     let beside = |part: &Part| {
         let id = part.value.get("$id").or(part.value.get("id"))?.as_str()?;
-        let (mut base, mut directory) = (id.rsplit_once('/')?.0, format!("{}/..", part.path));
+        let mut base = id.rsplit_once('/')?.0;
+        let mut directory = format!("{}/..", part.path);
         while !address.starts_with(&format!("{base}/")) {
             base = base
                 .rsplit_once('/')

@@ -78,7 +78,8 @@ impl Sources<'_> {
         if let [lone] = found.properties.as_slice()
             && lone.key == "string_value"
         {
-            let (source, line) = (&lone.origin.source, lone.origin.span());
+            let source = &lone.origin.source;
+            let line = lone.origin.span();
             let file = treefile::named_in(&String::from_utf8_lossy(&source.bytes[line.clone()]));
             return Some(match file {
                 Some(file) => in_data(
@@ -102,7 +103,8 @@ impl Sources<'_> {
     fn at_definition(&self, finding: &Finding, source: &Arc<SourceFile>, start: usize) -> Label {
         let rest = source.bytes.get(start..).unwrap_or_default();
         let up_to = |ends: &[u8]| start + rest.iter().take_while(|byte| !ends.contains(byte)).count();
-        let (word, line) = (up_to(b" \t=:\r\n"), up_to(b"\r\n"));
+        let word = up_to(b" \t=:\r\n");
+        let line = up_to(b"\r\n");
         // An item of a list has no key: its first word is its value.
         let hidden = if finding.path.name().ends_with(']') {
             start

@@ -54,8 +54,10 @@ impl Label {
     pub fn region(&self, secrets: &SecretNames) -> Region {
         let shown = ShownLine::new(self);
         let column = |place: usize| 1 + shown.text_before(place).encode_utf16().count();
-        let (from, to) = (self.span.start, self.span.end.max(self.span.start));
-        let (first, last) = (shown.text_before(from).len(), shown.text_before(to).len());
+        let from = self.span.start;
+        let to = self.span.end.max(self.span.start);
+        let first = shown.text_before(from).len();
+        let last = shown.text_before(to).len();
         let found = shown.secrets(secrets);
         let is_secret = found
             .iter()
@@ -100,7 +102,8 @@ impl Diagnostic {
             .map_or(0, |(_, line)| line.number)
             .max(primary.number);
         let margin = " ".repeat(last.to_string().len());
-        let (level, code) = (self.level(), self.code.as_str());
+        let level = self.level();
+        let code = self.code.as_str();
         let mut out = format!("{level}[{code}]: {}\n", escape(&self.said(secrets)));
         primary.render("-->", '^', &self.primary, secrets, &margin, &mut out);
         if let Some((label, line)) = &secondary {
@@ -145,8 +148,10 @@ impl Diagnostic {
             return None;
         }
         let line = self.line();
-        let (from, to) = (self.primary.span.start, self.primary.span.end);
-        let (from, to) = (line.text_before(from).len(), line.text_before(to).len());
+        let from = self.primary.span.start;
+        let to = self.primary.span.end;
+        let from = line.text_before(from).len();
+        let to = line.text_before(to).len();
         let found = line.secrets(secrets);
         // The complete value is secret, or the error is inside a secret.
         let is_shown = |secret: &&Range<usize>| {
@@ -268,7 +273,8 @@ impl<'a> ShownLine<'a> {
         let mut secrets = secrets.iter().peekable();
         let mut out = String::from(if skipped > 0 { "..." } else { "" });
         let mut width = out.len();
-        let (mut first, mut end) = (None, 0);
+        let mut first = None;
+        let mut end = 0;
         // The last secret that was met, and the columns of its mask.
         let mut masked = (0..0, 0..0);
         let mut chunk = String::new();
@@ -325,7 +331,8 @@ impl<'a> ShownLine<'a> {
     ) {
         let (text, columns) = self.shown(&label.span, secrets);
         let column = self.characters_before(label.span.start) + 1;
-        let (name, number) = (escape(&label.source.name), self.number);
+        let name = escape(&label.source.name);
+        let number = self.number;
         let marks = String::from(mark).repeat(columns.len().max(1));
         let gap = " ".repeat(columns.start);
         let number_gap = " ".repeat(margin.len() - number.to_string().len());

@@ -96,14 +96,16 @@ impl<M: Machine> Agent<M> {
         at: DataVersion,
         turn: &mut Turn,
     ) -> Result<Ended, SessionError<M>> {
-        let (mut pause, mut left) = (self.machine.rules().retry_pause, self.machine.rules().retries);
+        let mut pause = self.machine.rules().retry_pause;
+        let mut left = self.machine.rules().retries;
         loop {
-            let failed = match self.once(client, (version, at), turn, pause).await? {
+            let failed = match self.once(client, version, at, turn, pause).await? {
                 Ended::Failed(_) if self.machine.is_cancelled() => return Ok(Ended::Interrupted),
                 Ended::Failed(failed) if left > 0 => failed,
                 ended => return Ok(ended),
             };
-            let (shown, seconds) = (ClusterVersion::from_value(version).short(), pause.as_secs_f32());
+            let shown = ClusterVersion::from_value(version).short();
+            let seconds = pause.as_secs_f32();
             self.warn(format!(
                 "{shown} could not be deployed: {}; retrying in {seconds} s",
                 failed.line()
@@ -115,7 +117,8 @@ impl<M: Machine> Agent<M> {
             if self.machine.is_cancelled() {
                 return Ok(Ended::Interrupted);
             }
-            (pause, left) = (pause * 2, left - 1);
+            pause *= 2;
+            left -= 1;
         }
     }
 
@@ -123,7 +126,8 @@ impl<M: Machine> Agent<M> {
     async fn once(
         &mut self,
         client: &M::Client,
-        (version, at): (&Value, DataVersion),
+        version: &Value,
+        at: DataVersion,
         turn: &mut Turn,
         pause: Duration,
     ) -> Result<Ended, SessionError<M>> {
@@ -133,7 +137,7 @@ impl<M: Machine> Agent<M> {
             }
             match self
                 .machine
-                .prepare(client, (version, at), self.convergence.own())
+                .prepare(client, version, at, self.convergence.own())
                 .await?
             {
                 Some(Ok(work)) => break work,

@@ -124,7 +124,8 @@ pub trait Machine {
     async fn prepare(
         &self,
         client: &Self::Client,
-        asked: (&Value, DataVersion),
+        version: &Value,
+        at: DataVersion,
         previous: Option<&Value>,
     ) -> Result<Option<Result<Self::Work, Failed>>, SessionError<Self>>;
     /// Installs the files and runs the commands.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use super::Client;
 use super::host_node::watch_hosts;
-use crate::convergence::{Rest, Step, WAITING};
+use crate::convergence::{AgentStep, Rest, WAITING};
 use crate::model::{DataVersion, Value};
 use state::{OrHalt, POLL_INTERVAL, any};
 
@@ -84,7 +84,7 @@ impl<M: Machine> Agent<M> {
         if self.record.state == "error" {
             // On a new node, the error of an earlier version would look like a failure of the present one.
             let (hosts, _) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
-            if matches!(self.convergence.next(hosts.as_ref()), Step::Deploy(_)) {
+            if matches!(self.convergence.next(hosts.as_ref()), AgentStep::Deploy(_)) {
                 self.record.state = WAITING;
             }
         }
@@ -93,29 +93,30 @@ impl<M: Machine> Agent<M> {
         // After the session is resumed, which would expire while this waits.
         self.machine.end_leftover().await;
         self.enrol(client).await;
-        let (mut may_hold_role, mut may_hold_slot) = (true, true);
+        let mut may_hold_role = true;
+        let mut may_hold_slot = true;
         while !self.machine.is_cancelled() {
             let (hosts, change) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
             let at = hosts.as_ref().map_or(DataVersion(0), |node| node.data_version);
             let step = self.convergence.next(hosts.as_ref());
             // The next holder of the slot must not begin with a version that failed here.
-            if may_hold_slot && !matches!(step, Step::Stop { .. }) {
+            if may_hold_slot && !matches!(step, AgentStep::Stop { .. }) {
                 self.release_leftovers(client).await.or_halt()?;
                 may_hold_slot = false;
             }
             match step {
-                Step::Deploy(version) => {
+                AgentStep::Deploy(version) => {
                     may_hold_role = true;
                     if let Some(mut turn) = self.turn(client, &version, change).await? {
                         self.deploy(client, version, at, &mut turn).await?;
-                        if let Step::Stop { version, why } = self.convergence.next(hosts.as_ref()) {
+                        if let AgentStep::Stop { version, why } = self.convergence.next(hosts.as_ref()) {
                             self.stop(client, version, why).await;
                         }
                         self.end_turn(client, turn).await.or_halt()?;
                     }
                 }
-                Step::Stop { version, why } => self.stop(client, version, why).await,
-                Step::Rest(why) => {
+                AgentStep::Stop { version, why } => self.stop(client, version, why).await,
+                AgentStep::Rest(why) => {
                     if may_hold_role && why == Rest::Converged {
                         may_hold_role = !self.release_role(client).await?;
                     }

@@ -54,10 +54,8 @@ impl<M: Machine> Agent<M> {
     ///
     /// A sync first creates the hosts' node with a placeholder, and a host that registered then would block that sync.
     pub(super) async fn await_first_sync(&mut self, client: &M::Client, once: bool) -> Result<(), Halt<M>> {
-        let (hosts, placeholder) = (
-            self.machine.rules().hosts.clone(),
-            Value::String(INITIAL_VERSION.into()),
-        );
+        let hosts = self.machine.rules().hosts.clone();
+        let placeholder = Value::String(INITIAL_VERSION.into());
         let mut is_said = false;
         while !self.machine.is_cancelled() {
             let (node, change) = watch_hosts(client, &hosts).await.or_halt()?;
@@ -90,7 +88,8 @@ impl<M: Machine> Agent<M> {
     /// Claims the host's znode for this session and writes the host's record; waits for an earlier session of this host
     /// to end.
     pub(super) async fn report(&mut self, client: &M::Client) -> Result<(), Halt<M>> {
-        let (begin, patience) = (client.now(), client.timeout() * 2);
+        let begin = client.now();
+        let patience = client.timeout() * 2;
         let mut is_said = false;
         loop {
             match claim_host(client, &self.node, &self.data()).await.or_halt()? {
@@ -110,7 +109,8 @@ impl<M: Machine> Agent<M> {
                 }
                 Claim::Taken => {
                     if !std::mem::replace(&mut is_said, true) {
-                        let (node, limit) = (printable(self.node.as_str()), patience.as_secs());
+                        let node = printable(self.node.as_str());
+                        let limit = patience.as_secs();
                         self.info(format!(
                             "another session holds {node}: waiting up to {limit} s for it to \
                              expire"
@@ -147,7 +147,8 @@ impl<M: Machine> Agent<M> {
         client: &M::Client,
         work: impl AsyncFnOnce(&M) -> T,
     ) -> T {
-        let (data, machine) = (self.data(), &self.machine);
+        let data = self.data();
+        let machine = &self.machine;
         let returning = async {
             loop {
                 machine.sleep(CLAIM_PAUSE).await;

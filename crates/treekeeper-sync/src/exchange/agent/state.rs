@@ -55,7 +55,8 @@ impl<T, M: Machine> OrHalt<T, M> for Result<T, SessionError<M>> {
 impl<M: Machine> Agent<M> {
     /// Returns the agent of a machine.
     pub fn new(machine: M) -> Agent<M> {
-        let (rules, convergence) = (machine.rules(), machine.convergence());
+        let rules = machine.rules();
+        let convergence = machine.convergence();
         Agent {
             node: rules.hosts.join(&rules.host),
             record: HostRecord {
@@ -87,7 +88,8 @@ impl<M: Machine> Agent<M> {
 
 /// Returns the result of the future that completes first, and drops the other.
 pub async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
-    let (mut one, mut other) = (pin!(one), pin!(other));
+    let mut one = pin!(one);
+    let mut other = pin!(other);
     poll_fn(|context| match one.as_mut().poll(context) {
         Poll::Pending => other.as_mut().poll(context),
         ready => ready,

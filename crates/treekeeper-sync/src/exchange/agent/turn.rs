@@ -79,7 +79,8 @@ impl Turn {
             if let Some(slot) = place
                 && !slot.renew(client, holder).await?
             {
-                (*place, has_all) = (None, false);
+                *place = None;
+                has_all = false;
             }
         }
         Ok(has_all)
@@ -100,7 +101,8 @@ impl<M: Machine> Agent<M> {
         version: &Value,
         mut change: Watch<M>,
     ) -> Result<Option<Turn>, Halt<M>> {
-        let (named, rules) = (ClusterVersion::from_value(version), self.machine.rules());
+        let named = ClusterVersion::from_value(version);
+        let rules = self.machine.rules();
         let host = rules.host.clone();
         let mut turn = Turn {
             commit: named.revision(),
@@ -246,12 +248,11 @@ impl<M: Machine> Agent<M> {
 
     /// Returns the reason to wait, until the canaries have run the version for long enough.
     async fn canaries(&mut self, client: &M::Client, turn: &mut Turn) -> Result<Held<M>, Halt<M>> {
-        let (hosts, mut watches) = (self.machine.rules().hosts.clone(), Vec::new());
+        let hosts = self.machine.rules().hosts.clone();
+        let mut watches = Vec::new();
         while let Some(rollout) = &turn.rollout {
-            let (scope, now_ms) = (
-                Scope::new(Vec::new(), rollout::nodes(rollout, &hosts)),
-                turn.now_ms(client),
-            );
+            let scope = Scope::new(Vec::new(), rollout::nodes(rollout, &hosts));
+            let now_ms = turn.now_ms(client);
             let canaries = rollout::canaries_in(&client.observe(&scope).await.or_halt()?, rollout, &hosts);
             let pending = match rollout::stage(rollout, &canaries, now_ms) {
                 RolloutProgress::Open => break,
@@ -309,7 +310,8 @@ impl<M: Machine> Agent<M> {
 
     /// Takes the locks and slots in order; returns the reason to wait at the first one that another host holds.
     async fn take(&mut self, client: &M::Client, turn: &mut Turn) -> Result<Held<M>, SessionError<M>> {
-        let (rules, now_ms) = (self.machine.rules(), turn.now_ms(client));
+        let rules = self.machine.rules();
+        let now_ms = turn.now_ms(client);
         let holder = self.holder(rules.retry_pause);
         // Time spent waiting must not shorten the slots that are held already.
         turn.renew(client, &holder).await?;
@@ -337,7 +339,7 @@ impl<M: Machine> Agent<M> {
             wanted.push((&mut turn.slot, ZnodePath::fixed(SLOTS_PATH), slots, why));
         }
         for (place, directory, slots, why) in wanted {
-            match Slot::take(client, (&directory, slots), &holder, now_ms).await? {
+            match Slot::take(client, &directory, slots, &holder, now_ms).await? {
                 Ok(slot) => *place = Some(slot),
                 Err(full) => {
                     let why = if full.hosts.is_empty() {

@@ -122,7 +122,8 @@ impl Batch {
 
     /// Makes answers refer to the expected data where both are the same bytes, so that memory has them once.
     pub(super) fn share_data(&self, found: &mut [Answer]) {
-        let (mut shared, mut others) = (0, Vec::new());
+        let mut shared = 0;
+        let mut others = Vec::new();
         for (pending, found) in self.pending.iter().zip(found) {
             match (found, &pending.expected) {
                 (Answer::Found(Found::Data(data, _)), Some(expected))

@@ -280,7 +280,8 @@ impl TreeReader {
 
     /// Returns a batch of stats and lists. A few last znodes are read at once instead, which saves a round trip.
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
-        let (mut batch, mut parent) = (Batch::new(false), Parent::default());
+        let mut batch = Batch::new(false);
+        let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.next_read(expected)
         {
@@ -303,7 +304,8 @@ impl TreeReader {
     }
 
     fn fill_sized(&mut self) -> Batch {
-        let (mut batch, mut parent) = (Batch::new(self.method == ReadMethod::Batched), Parent::default());
+        let mut batch = Batch::new(self.method == ReadMethod::Batched);
+        let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.sized.pop_front()
         {

@@ -63,11 +63,13 @@ impl AclCheck<'_> {
 
     /// Returns the plan's ACL changes, and the reasons to refuse it.
     pub fn judge(&self) -> (AclPlan, Vec<AclFault>) {
-        let (mut acls, mut faults) = (AclPlan::default(), Vec::new());
+        let mut acls = AclPlan::default();
+        let mut faults = Vec::new();
         let (creates, sets, deletes) = self.plan.parts();
         let paths =
             |changes: &'_ [Change]| changes.iter().map(Change::path).cloned().collect::<BTreeSet<_>>();
-        let (written, deleted) = (paths(sets), paths(deletes));
+        let written = paths(sets);
+        let deleted = paths(deletes);
         let parents = creates.iter().chain(deletes).filter_map(|it| it.path().parent());
         let parents: BTreeSet<ZnodePath> = parents.collect();
         let mut usual = BTreeMap::new();
@@ -180,7 +182,8 @@ impl AclCheck<'_> {
     }
 
     fn refusal_of_change(&self, change: &AclChange, is_written: bool) -> Option<AclFault> {
-        let (path, old) = (&change.path, &change.old.acl);
+        let path = &change.path;
+        let old = &change.old.acl;
         if old.granted_to(self.session) & ADMIN == 0 {
             return Some(AclFault::NotAdmin(path.clone()));
         }

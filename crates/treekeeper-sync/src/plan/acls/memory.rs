@@ -63,7 +63,8 @@ impl AclMemory {
         acls: &[Arc<Acl>],
         live: &LiveTree,
     ) -> Option<BTreeSet<ZnodePath>> {
-        let (last, desired) = (self.last.as_ref()?, reaching.desired);
+        let last = self.last.as_ref()?;
+        let desired = reaching.desired;
         let is_alike = last.acls == acls
             && last.scope == reaching.scope
             && last.hosts == *reaching.hosts

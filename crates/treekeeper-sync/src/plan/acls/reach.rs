@@ -114,7 +114,8 @@ impl AclMatcher<'_> {
         let trees = [(live, true), (outside, false)];
         for (tree, is_managed) in trees.into_iter().filter(|_| !self.scope.is_empty()) {
             for (id, rule) in self.matches(tree, only.filter(|_| is_managed)) {
-                let (path, node) = (tree.path(id), tree.content(id));
+                let path = tree.path(id);
+                let node = tree.content(id);
                 let is_other = self.desired.tree.find(&path).is_none()
                     && self.desired.root_of(&path).is_some() == is_managed;
                 if is_other && node.ephemeral_owner.is_none() && self.is_in_scope(&path) {

@@ -82,7 +82,8 @@ impl Differ<'_> {
     /// Returns whether the node is an agent's request in the queue of a role's lock, or below one.
     pub(super) fn is_role_lock_request(&self, id: NodeId) -> bool {
         let mut names = 0;
-        let (mut at, mut top) = (id, id);
+        let mut at = id;
+        let mut top = id;
         while at != self.live.root() {
             names += 1;
             top = at;

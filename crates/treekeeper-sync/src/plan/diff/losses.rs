@@ -1,15 +1,15 @@
 //! Counting of each managed root's losses during the diff.
 
-use super::{Differ, Step};
+use super::{DiffStep, Differ};
 use crate::model::{NodeId, decode};
 use crate::plan::{Loss, ROOT_LOSSES_FREE};
 
 impl Differ<'_> {
     /// Walks one subtree of the base and records the losses of its top-level znode.
-    pub(super) fn count_losses(&mut self, step: Step) {
+    pub(super) fn count_losses(&mut self, step: DiffStep) {
         let pair = match &step {
-            Step::Both { desired, live, .. } => Some((*desired, *live)),
-            Step::Desired(_) | Step::Extra(_) | Step::Blocked { .. } | Step::Leave(_) => None,
+            DiffStep::Both { desired, live, .. } => Some((*desired, *live)),
+            DiffStep::Desired(_) | DiffStep::Extra(_) | DiffStep::Blocked { .. } | DiffStep::Leave(_) => None,
         };
         self.record_losses(None, pair, |differ| differ.walk(vec![step]));
     }
@@ -22,10 +22,13 @@ impl Differ<'_> {
         pair: Option<(NodeId, NodeId)>,
         walk: impl FnOnce(&mut Self),
     ) {
-        let (managed, sets) = (self.plan.managed, self.parts.sets.len());
-        let (deletes, removed) = (self.parts.deletes.len(), self.removed);
+        let managed = self.plan.managed;
+        let sets = self.parts.sets.len();
+        let deletes = self.parts.deletes.len();
+        let removed = self.removed;
         walk(self);
-        let (znodes, properties) = (self.parts.deletes.len() - deletes, self.removed - removed);
+        let znodes = self.parts.deletes.len() - deletes;
+        let properties = self.removed - removed;
         let lost = self.parts.deletes[deletes..].first();
         let Some(change) = lost.or(self.parts.sets[sets..].first()) else {
             return;

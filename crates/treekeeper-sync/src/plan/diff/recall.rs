@@ -1,6 +1,6 @@
 //! The diff's use of the cache: subtrees that an earlier plan found equal are skipped.
 
-use super::{DiffOptions, Differ, Step, Trim};
+use super::{DiffOptions, DiffStep, Differ, Trim};
 use crate::model::{DesiredTree, NodeId};
 use crate::plan::Spared;
 use crate::plan::memory::{DiffCache, EqualSubtree};
@@ -52,7 +52,13 @@ impl DiffCache {
 
 impl Differ<'_> {
     /// Pushes the children of a pair, unless they are known to need no change.
-    pub(super) fn enter(&mut self, desired: NodeId, live: NodeId, reach: ManagedAs, stack: &mut Vec<Step>) {
+    pub(super) fn enter(
+        &mut self,
+        desired: NodeId,
+        live: NodeId,
+        reach: ManagedAs,
+        stack: &mut Vec<DiffStep>,
+    ) {
         let node = self.live.content(live);
         // A stamp covers only a znode's descendants, and these two fields affect how the descendants are compared.
         let is_plain = !node.is_unread() && node.ephemeral_owner.is_none();
@@ -68,7 +74,7 @@ impl Differ<'_> {
                 self.plan.spared.extend_from_slice(&equal.spared);
                 return;
             }
-            stack.push(Step::Leave(Box::new(SubtreeStart {
+            stack.push(DiffStep::Leave(Box::new(SubtreeStart {
                 desired,
                 live,
                 reach,
@@ -83,10 +89,8 @@ impl Differ<'_> {
 
     /// Remembers a pair if nothing below it has to change.
     pub(super) fn leave(&mut self, entered: &SubtreeStart) -> Option<()> {
-        let (managed, spared) = (
-            self.plan.managed - entered.managed,
-            &self.plan.spared[entered.spared..],
-        );
+        let managed = self.plan.managed - entered.managed;
+        let spared = &self.plan.spared[entered.spared..];
         if self.noted() != entered.noted
             || !self.is_unprotected(spared)
             || managed + spared.len() < REMEMBERED_ZNODES_MIN
@@ -112,7 +116,8 @@ impl Differ<'_> {
 
     /// Returns the number of entries in the plan, excluding unchanged and spared znodes.
     fn noted(&self) -> usize {
-        let (plan, parts) = (&self.plan, &self.parts);
+        let plan = &self.plan;
+        let parts = &self.parts;
         let changes = parts.creates.len() + parts.sets.len() + parts.deletes.len();
         changes + plan.obstacles.len() + plan.denied.len() + plan.parents.len()
     }

@@ -96,7 +96,8 @@ pub fn write_plan_with(
 }
 
 fn counts(plan: &Plan) -> types::Counts {
-    let (counts, has_acls) = (plan.counts(), plan.acls.differing() > 0);
+    let counts = plan.counts();
+    let has_acls = plan.acls.differing() > 0;
     types::Counts {
         created: counts.create,
         changed: counts.set,
@@ -118,7 +119,8 @@ fn change<'a>(
     secrets: Secrets<'_>,
 ) -> types::Change<'a> {
     let change = &plan.changes[index];
-    let (path, secrets) = (change.path(), plan.secrets_of(change, secrets));
+    let path = change.path();
+    let secrets = plan.secrets_of(change, secrets);
     let (properties, unchanged) = match change {
         Change::Create { data, .. } => {
             let entries = decode(data).into_properties().into_entries();

@@ -31,7 +31,8 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
     let first = old.iter().zip(new).take_while(|(old, new)| old == new).count();
     let same = old[first..].iter().rev().zip(new[first..].iter().rev());
     let last = same.take_while(|(old, new)| old == new).count();
-    let (before, after) = (first..old.len() - last, first..new.len() - last);
+    let before = first..old.len() - last;
+    let after = first..new.len() - last;
     if before.len().max(after.len()) > ALIGNED_MAX {
         return by_place(before, after)
             .into_iter()
@@ -39,10 +40,8 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
             .collect();
     }
     let mut numbers = HashMap::new();
-    let (old_numbers, new_numbers) = (
-        numbered(&old[before.clone()], &mut numbers),
-        numbered(&new[after.clone()], &mut numbers),
-    );
+    let old_numbers = numbered(&old[before.clone()], &mut numbers);
+    let new_numbers = numbered(&new[after.clone()], &mut numbers);
     let operations = align(&old_numbers, &new_numbers);
     let moved = moves(&operations, &old_numbers, &new_numbers);
     let arrived: Vec<usize> = {
@@ -52,7 +51,8 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
     };
     let mut changes = Vec::new();
     for operation in operations.iter().filter(|it| !matches!(it, DiffOp::Equal { .. })) {
-        let (mut removed, mut added) = (Vec::new(), Vec::new());
+        let mut removed = Vec::new();
+        let mut added = Vec::new();
         for place in operation.old_range() {
             match moved.get(&place) {
                 Some(to) => changes.push(ItemChange::Moved(first + place, first + to)),
@@ -61,7 +61,7 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
         }
         let stays = |place: &usize| arrived.binary_search(place).is_err();
         added.extend(operation.new_range().filter(stays).map(|place| first + place));
-        replaced((old, &removed), (new, &added), &mut changes);
+        replaced(old, &removed, new, &added, &mut changes);
     }
     changes
 }
@@ -89,21 +89,20 @@ fn moves(operations: &[DiffOp], old: &[usize], new: &[usize]) -> BTreeMap<usize,
 }
 
 /// Adds the changes for `removed` items that `added` items replaced; a similar pair counts as one changed item.
-fn replaced(
-    (old, removed): (&[Value], &[usize]),
-    (new, added): (&[Value], &[usize]),
-    changes: &mut Vec<ItemChange>,
-) {
+fn replaced(old: &[Value], removed: &[usize], new: &[Value], added: &[usize], changes: &mut Vec<ItemChange>) {
     let mut pairs = if removed.len() * added.len() <= PAIRS_MAX {
-        alike((old, removed), (new, added))
+        alike(old, removed, new, added)
     } else {
         Vec::new()
     };
     pairs.push((removed.len(), added.len()));
-    let (mut before, mut after) = (0, 0);
+    let mut before = 0;
+    let mut after = 0;
     for (removed_end, added_end) in pairs {
-        let (removed, added) = (&removed[before..], &added[after..]);
-        let (gone, arrived) = (removed_end - before, added_end - after);
+        let removed = &removed[before..];
+        let added = &added[after..];
+        let gone = removed_end - before;
+        let arrived = added_end - after;
         changes.extend(
             by_place(0..gone, 0..arrived)
                 .into_iter()
@@ -118,7 +117,8 @@ fn replaced(
         if let (Some(from), Some(to)) = (removed.get(gone), added.get(arrived)) {
             changes.push(ItemChange::Changed(*from, *to));
         }
-        (before, after) = (removed_end + 1, added_end + 1);
+        before = removed_end + 1;
+        after = added_end + 1;
     }
 }
 
@@ -135,7 +135,7 @@ fn by_place(old: Range<usize>, new: Range<usize>) -> Vec<ItemChange> {
 }
 
 /// Returns pairs of indexes in `removed` and `added`, both ascending, whose items have the most in common.
-fn alike((old, removed): (&[Value], &[usize]), (new, added): (&[Value], &[usize])) -> Vec<(usize, usize)> {
+fn alike(old: &[Value], removed: &[usize], new: &[Value], added: &[usize]) -> Vec<(usize, usize)> {
     let width = added.len() + 1;
     let weights: Vec<usize> = removed
         .iter()
@@ -151,13 +151,16 @@ fn alike((old, removed): (&[Value], &[usize]), (new, added): (&[Value], &[usize]
             best[before * width + after] = paired.max(skipped);
         }
     }
-    let (mut before, mut after, mut pairs) = (0, 0, Vec::new());
+    let mut before = 0;
+    let mut after = 0;
+    let mut pairs = Vec::new();
     while before < removed.len() && after < added.len() {
         let most = best[before * width + after];
         let own = weight(before, after);
         if own > 0 && most == own + best[(before + 1) * width + after + 1] {
             pairs.push((before, after));
-            (before, after) = (before + 1, after + 1);
+            before += 1;
+            after += 1;
         } else if most == best[(before + 1) * width + after] {
             before += 1;
         } else {

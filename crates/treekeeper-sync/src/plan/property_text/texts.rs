@@ -23,7 +23,8 @@ impl PropertyView<'_> {
     pub(super) fn compare_texts(&self, label: &str, old: &str, new: &str, lines: &mut Vec<PropertyLine>) {
         let is_hash = is_redacted(&Text::from(old));
         let masked = |text| MaskedText::new(text, self.secrets);
-        let (old, new) = (masked(old), masked(new));
+        let old = masked(old);
+        let new = masked(new);
         let mut found = self.difference(&old, &new);
         // Without hashes, lines that differ only in their secrets compare equal.
         if self.secrets.hash(&Value::Null).is_none() && old.secrets != new.secrets {
@@ -120,7 +121,8 @@ fn line_ends(old: &MaskedText, new: &MaskedText, words: &mut Vec<String>) {
 
 fn changed(lines: &[DiffLine], all: usize) -> String {
     let count = |sign| lines.iter().filter(|line| line.sign == sign).count();
-    let (removed, added) = (count(Sign::Removed), count(Sign::Added));
+    let removed = count(Sign::Removed);
+    let added = count(Sign::Added);
     match (removed, added) {
         (1, 1) if all == 1 => "1 line changed".to_owned(),
         _ if removed == added => format!("{removed} of {all} lines changed"),

@@ -113,7 +113,7 @@ impl SavedPlan {
                     let differs = self.differs(operation, change, live, &parents);
                     stale.extend(
                         differs.or_else(|| {
-                            self.shown_properties_mismatch(operation, (plan, change), secret_names)
+                            self.shown_properties_mismatch(operation, plan, change, secret_names)
                         }),
                     );
                 }
@@ -192,7 +192,8 @@ impl SavedPlan {
     fn shown_properties_mismatch(
         &self,
         operation: &SavedOperation,
-        (plan, change): (&Plan, &Change),
+        plan: &Plan,
+        change: &Change,
         secret_names: &SecretNames,
     ) -> Option<StaleItem> {
         let data = change.data()?;

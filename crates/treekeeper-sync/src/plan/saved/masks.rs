@@ -94,7 +94,8 @@ mod tests {
         };
         let data = br#"{"rate": 1, "text": "<a>1</a><a>2</a> rest", "list": ["x", {"y": "z"}]}"#;
         let shown = |text: String| json!({"rate": {"secret": key.short(b"1")}, "text": text, "list": [mask("x"), {"y": "z"}]});
-        let (one, two) = (mask("1"), mask("2"));
+        let one = mask("1");
+        let two = mask("2");
         for text in [
             format!("<a>{one}</a><a>{two}</a> rest"),
             format!("<a>{}", mask("1</a><a>2</a> rest")),

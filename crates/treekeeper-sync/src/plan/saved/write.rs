@@ -54,7 +54,7 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
     head(&mut out, plan, saving)?;
     let parents: BTreeMap<&ZnodePath, Zxid> = plan.parents.iter().map(|(path, zxid)| (path, *zxid)).collect();
     list(&mut out, "operations", &plan.changes, |out, change| {
-        operation(out, (plan, change), &parents, saving)
+        operation(out, plan, change, &parents, saving)
     })?;
     let acls = saved_acls(plan);
     if !acls.is_empty() {
@@ -165,7 +165,8 @@ fn field(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
 
 fn operation(
     out: &mut impl Write,
-    (plan, change): (&Plan, &Change),
+    plan: &Plan,
+    change: &Change,
     parents: &BTreeMap<&ZnodePath, Zxid>,
     saving: &SavedPlanMetadata<'_>,
 ) -> fmt::Result {

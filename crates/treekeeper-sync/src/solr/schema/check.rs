@@ -60,7 +60,8 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
                 Code::MISPLACED_CONFIG,
                 &configset.join(CONFIG_FILE),
                 data,
-                (0, MISPLACED),
+                0,
+                MISPLACED,
                 secrets,
             ));
         }
@@ -78,7 +79,8 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
                 Code::CONTRADICTORY_CONFIGSET,
                 &path_of(&configset, &file),
                 &files.0[&file],
-                (at, &problem),
+                at,
+                &problem,
                 secrets,
             ));
         }

@@ -62,7 +62,8 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
         Problem::configuration("the machine configuration has no [acl.hardening]")
             .with_hint("add the section with `agents = [\"NAME\"]`, and define each name in [acl.principals]")
     })?;
-    let (connection, lock) = (settings.connection()?, settings.lock());
+    let connection = settings.connection()?;
+    let lock = settings.lock();
     let report = if apply {
         block_on(on_writing_session(&connection, async |session| {
             Hardener::new(session, hardening, lock)
@@ -104,7 +105,8 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
 }
 
 fn audit(global: &Global, path: &str) -> Result<Exit, Problem> {
-    let (settings, path) = (global.settings()?, live_path(path)?);
+    let settings = global.settings()?;
+    let path = live_path(path)?;
     let exposure = block_on(on_session(&settings.connection()?, async |session| {
         let subtree = Subtree::read(session, &path).await?;
         subtree.exposure(session, settings.secret_names()).await

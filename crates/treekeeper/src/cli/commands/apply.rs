@@ -77,12 +77,10 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
     hints::add(|reader| reader.add(Scope::Command("apply"), "--reason", options.why.reason.as_ref()));
     let service = global.service()?.waiting(options.lock_wait.duration());
-    let (saved, asked) = (
-        Arc::new(plan_file::read(&options.file)?),
-        (&overrides, options.why.reason.as_deref()),
-    );
+    let saved = Arc::new(plan_file::read(&options.file)?);
+    let reason = options.why.reason.as_deref();
     let performed = call(global, async |updates, cancel| {
-        service.apply(saved, asked, updates, cancel).await
+        service.apply(saved, &overrides, reason, updates, cancel).await
     })?;
     print_performed(global, &performed, true)
 }

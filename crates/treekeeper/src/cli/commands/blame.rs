@@ -35,7 +35,8 @@ pub struct BlameArgs {
 
 /// Prints the origin of the znode or its property.
 pub fn run(global: &Global, options: &BlameArgs) -> Result<Exit, Problem> {
-    let (key, revision) = (options.key.clone(), options.revision.clone());
+    let key = options.key.clone();
+    let revision = options.revision.clone();
     show(
         global,
         &options.server,

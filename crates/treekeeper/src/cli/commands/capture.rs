@@ -84,13 +84,16 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?.for_reading();
     let paths = options.paths.iter().map(|path| znode_path(path));
     let paths: Vec<ZnodePath> = paths.collect::<Result<_, _>>()?;
-    let (top, repository) = (capture::top_of_clone()?, settings.repository()?);
+    let top = capture::top_of_clone()?;
+    let repository = settings.repository()?;
     let compared = block_on(on_session(&connection, async |session| {
         status::deployed(session).await
     }))?;
     let service = ClusterService::new(&settings)?.for_reading();
-    let (mut changes, mut secret) = (Vec::<Change>::new(), SecretPaths::default());
-    let (mut create_only, mut ignored) = (BTreeSet::new(), BTreeSet::new());
+    let mut changes = Vec::<Change>::new();
+    let mut secret = SecretPaths::default();
+    let mut create_only = BTreeSet::new();
+    let mut ignored = BTreeSet::new();
     for path in &paths {
         let within = (!path.is_root()).then(|| path.clone());
         let job = sync::drift(service.syncer()?, &repository, &compared, within.clone());
@@ -98,7 +101,8 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         if !matches!(receipt.outcome, Outcome::Planned) {
             return output::print_performed(global, &service.of_receipt(receipt, Command::Plan), true);
         }
-        let (plan, owned) = (receipt.plan.unwrap_or_default(), receipt.owned);
+        let plan = receipt.plan.unwrap_or_default();
+        let owned = receipt.owned;
         if let Some(within) =
             within.filter(|_| plan.managed == 0 && plan.is_empty() && owned.undefined.is_empty())
         {
@@ -135,11 +139,13 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         settings.read_limits(),
         compared,
     );
-    let (writing, winner) = (options.writing(), options.winner());
+    let writing = options.writing();
+    let winner = options.winner();
     signals::begin_computing();
-    match checkout.capture((&drift, &secret), writing, winner, signals::end_work)? {
+    match checkout.capture(&drift, &secret, writing, winner, signals::end_work)? {
         Ok(mut report) => {
-            (report.create_only, report.ignored) = (Vec::from_iter(create_only), Vec::from_iter(ignored));
+            report.create_only = Vec::from_iter(create_only);
+            report.ignored = Vec::from_iter(ignored);
             print(global, &report)
         }
         Err(found) => print_invalid(global, &found, settings.secret_names()),

@@ -129,9 +129,10 @@ fn run_story(
     for (index, chapter) in chapters.enumerate() {
         screen.chapter(index + 1, chapter.title, chapter.why)?;
         for act in chapter.acts {
-            perform(screen, stage, interrupts, chapter, (act, company))?;
+            perform(screen, stage, interrupts, chapter, act, company)?;
         }
-        (company.daemon, company.fleet) = (None, None);
+        company.daemon = None;
+        company.fleet = None;
     }
     Ok(())
 }
@@ -141,7 +142,8 @@ fn perform(
     stage: &DemoEnvironment,
     interrupts: &Interrupts,
     chapter: &Chapter,
-    (act, company): (&StoryStep, &mut Background),
+    act: &StoryStep,
+    company: &mut Background,
 ) -> Result<(), Stop> {
     match act {
         StoryStep::Serve(arguments) => {

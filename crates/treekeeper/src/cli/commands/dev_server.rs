@@ -129,7 +129,8 @@ fn read(
 ) -> Result<Option<Seed>, Problem> {
     let files = TreeFiles::read(&[directory.to_owned()], &git::ReadLimits::default())?;
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
-    let (found, secrets) = (&verdict.diagnostics, settings.secret_names());
+    let found = &verdict.diagnostics;
+    let secrets = settings.secret_names();
     let (Some(tree), []) = (&verdict.desired, &found[..]) else {
         say::lines(&diagnostics::lines(found, secrets, "; no server was started"));
         if global.json {

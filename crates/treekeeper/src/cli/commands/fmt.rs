@@ -50,7 +50,8 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
     let files = check_files(
         &options.paths,
         std::io::stdin().lock(),
-        (&limits, &settings.read_limits()),
+        &limits,
+        &settings.read_limits(),
     )?;
     let to_stdout = files.iter().any(|file| file.path.is_none());
     if to_stdout && global.json && !options.check {
@@ -106,7 +107,8 @@ fn report(files: &[CheckedFile], quiet: bool, check: bool, secrets: &SecretNames
         .filter(|file| matches!(file.verdict, FormatResult::Differs(_)))
         .collect();
     let wrong: Vec<Diagnostic> = files.iter().flat_map(CheckedFile::diagnostics).cloned().collect();
-    let (some, all) = (differ.len(), counted(files.len(), "file"));
+    let some = differ.len();
+    let all = counted(files.len(), "file");
     if !check && !quiet {
         for file in &differ {
             say::say(&format!("formatted {}", printable(&file.source.name)));

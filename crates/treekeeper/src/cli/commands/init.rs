@@ -96,7 +96,8 @@ pub(crate) struct RootReply {
 /// Reads the cluster, writes the repository, and prints the next commands.
 pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
-    let (connection, rules) = (settings.connection()?, settings.rules());
+    let connection = settings.connection()?;
+    let rules = settings.rules();
     init::check_is_new(&options.directory)?;
     let mut found = block_on(on_session(&connection, async |session| {
         let inspect = async |updates| init::inspect(session, &connection, &rules, &updates).await;
@@ -120,7 +121,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         warnings.extend(incomplete_configsets(&found.roots));
     }
 
-    let (repository, directory) = (repository(&found.roots), options.directory.clone());
+    let repository = repository(&found.roots);
+    let directory = options.directory.clone();
     let places = repository.places.clone();
     block_on(async |_| {
         let write = move |progress: &Progress| init::write(&repository, &directory, progress);
@@ -180,7 +182,8 @@ fn layout(root: &AdoptedSubtree) -> &'static str {
 
 /// Asks which subtrees to manage, and adds the others to `skipped`.
 fn chosen(roots: Vec<AdoptedSubtree>, skipped: &mut Vec<Skipped>) -> Result<Vec<AdoptedSubtree>, Problem> {
-    let (mut kept, mut takes_all) = (Vec::new(), false);
+    let mut kept = Vec::new();
+    let mut takes_all = false;
     for root in roots {
         let path = printable(root.path.as_str());
         let question = format!(

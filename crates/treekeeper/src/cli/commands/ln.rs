@@ -27,6 +27,12 @@ pub fn run(global: &Global, options: &LinkArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let (path, change_of_link) = link(&options.target, &options.source)?;
-    let edit = (path, vec![change_of_link]);
-    change(global, &settings, connection, edit, options.lock_wait)
+    change(
+        global,
+        &settings,
+        connection,
+        path,
+        vec![change_of_link],
+        options.lock_wait,
+    )
 }

@@ -48,7 +48,8 @@ pub struct RestoreArgs {
 
 /// Restores a backup, or a part of it.
 pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
-    let (number, lock_wait_ms) = (options.number, options.lock_wait.milliseconds());
+    let number = options.number;
+    let lock_wait_ms = options.lock_wait.milliseconds();
     let paths = options
         .paths
         .iter()

@@ -159,7 +159,8 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
     block_on_to_the_end(async |cancel| {
         end_by(interrupts, cancel.clone(), ENDING_MAX);
         daemon::run(
-            (configured, files),
+            configured,
+            files,
             || options.configuration(global),
             &Output(global),
             &cancel,

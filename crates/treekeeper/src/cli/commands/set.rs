@@ -44,7 +44,7 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
         let path = block_on(on_session(&connection, async |session| {
             resolve(session, absolute(&options.path)?).await
         }))?;
-        return replace(global, &settings, connection, (path, data), options.lock_wait);
+        return replace(global, &settings, connection, path, data, options.lock_wait);
     }
     let changes = options
         .properties
@@ -54,7 +54,7 @@ pub fn run(global: &Global, options: &SetArgs) -> Result<Exit, Problem> {
     let path = block_on(on_session(&connection, async |session| {
         settable(session, &options.path).await
     }))?;
-    change(global, &settings, connection, (path, changes), options.lock_wait)
+    change(global, &settings, connection, path, changes, options.lock_wait)
 }
 
 /// Reads the data of a znode.

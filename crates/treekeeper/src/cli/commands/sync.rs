@@ -90,7 +90,9 @@ pub struct SyncArgs {
 
 /// Runs a sync and returns its exit code.
 pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
-    let (revision, overrides, server) = (options.revision.clone(), overrides(options), &options.server);
+    let revision = options.revision.clone();
+    let overrides = overrides(options);
+    let server = &options.server;
     hints::add(|reader| {
         reader.add(
             Scope::Command("sync"),

@@ -65,7 +65,8 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     };
     let files = TreeFiles::read(&paths, &settings.read_limits())?;
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
-    let (found, secrets) = (&verdict.diagnostics, settings.secret_names());
+    let found = &verdict.diagnostics;
+    let secrets = settings.secret_names();
     if let Some(unmounted) = &verdict.unmounted {
         say::warning(unmounted);
     }

@@ -103,7 +103,8 @@ impl Checkout {
     ) -> Checkout {
         if let Some(meaning) = &deployed.meaning {
             repository = repository.at(&meaning.path);
-            (rules.overlay, rules.mounts) = (meaning.overlay, meaning.mounts.clone());
+            rules.overlay = meaning.overlay;
+            rules.mounts = meaning.mounts.clone();
         }
         rules.layers = Layers::of_path(repository.path());
         let mut layers: Vec<String> = repository.path().split(':').map(spelled).collect();
@@ -128,17 +129,19 @@ impl Checkout {
     /// Fails if files can't be read or written, or were modified concurrently.
     pub fn capture(
         &self,
-        (drift, secret): (&[DriftedZnode], &SecretPaths),
+        drift: &[DriftedZnode],
+        secret: &SecretPaths,
         writing: Writing,
         winner: Winner,
         before_writing: impl FnOnce(),
     ) -> Result<Result<CaptureReport, Vec<Diagnostic>>, Problem> {
         let base = self.top.join(&self.directory);
-        let copy = match read::working_copy(&base, &self.layers, (&self.rules, secret), &self.limits)? {
+        let copy = match read::working_copy(&base, &self.layers, &self.rules, secret, &self.limits)? {
             Ok(copy) => copy,
             Err(found) => return Ok(Err(found)),
         };
-        let (mut source, mut known) = (self.repository.source(None), BTreeMap::new());
+        let mut source = self.repository.source(None);
+        let mut known = BTreeMap::new();
         // A file that can't be read counts as empty, which protects every line of the working copy's version.
         let mut read = |name: &str| {
             source

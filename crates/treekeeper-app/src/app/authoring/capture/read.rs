@@ -20,7 +20,8 @@ use crate::git::{self, DirectoryFiles, FileSource, GitError, ReadLimits};
 pub(super) fn working_copy(
     base: &Path,
     layers: &[String],
-    (rules, secret): (&Rules, &SecretPaths),
+    rules: &Rules,
+    secret: &SecretPaths,
     limits: &ReadLimits,
 ) -> Result<Result<WorkingCopy, Vec<Diagnostic>>, Problem> {
     let mut copy = WorkingCopy {
@@ -28,7 +29,9 @@ pub(super) fn working_copy(
         secret: secret.clone(),
         ..WorkingCopy::default()
     };
-    let (mut tree_files, mut validate, mut encrypted) = (Vec::new(), Vec::new(), Vec::new());
+    let mut tree_files = Vec::new();
+    let mut validate = Vec::new();
+    let mut encrypted = Vec::new();
     for layer in layers {
         let directory = base.join(layer);
         let named = |file: SourceFile| SourceFile {
@@ -119,7 +122,8 @@ fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
 
 fn add_mounted(copy: &mut WorkingCopy, below: &mut dyn FileSource) -> Result<(), GitError> {
     let from: Vec<&str> = copy.mounts.iter().map(|it| it.mount.from.as_str()).collect();
-    let (mut names, mut entries) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut entries = Vec::new();
     for entry in below.list(&from)? {
         let name = String::from_utf8_lossy(&entry.name).into_owned();
         let is_read = |declared: &DeclaredMount| {

@@ -31,7 +31,8 @@ pub(super) fn files(
     fs::create_dir(&staging).map_err(|error| failed(base, error))?;
     let mut staged: Vec<(PathBuf, PathBuf)> = Vec::new();
     for (number, (name, bytes)) in edited.iter().enumerate() {
-        let (file, new) = (base.join(name), staging.join(number.to_string()));
+        let file = base.join(name);
+        let new = staging.join(number.to_string());
         let written = bytes.iter().try_for_each(|bytes| stage(&new, &file, bytes));
         if let Err(error) = written.and_then(|()| check(base, name, read.get(name))) {
             let _ = fs::remove_dir_all(&staging);

@@ -39,7 +39,8 @@ pub async fn inspect(
     rules: &Rules,
     updates: &Updates,
 ) -> Result<ClusterScan, Problem> {
-    let (tops, mut survey) = (zk::top_level(session).await?, Survey::default());
+    let tops = zk::top_level(session).await?;
+    let mut survey = Survey::default();
     let state = known_state(session, &tops, &mut survey).await?;
     let paths = tops.iter().map(|name| ZnodePath::root().join(name));
     let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_reserved() || state.contains(path));
@@ -51,7 +52,8 @@ pub async fn inspect(
     let ignored =
         literal.filter_map(|path| OwnershipRule::parse(path, Share::Ignore, RuleSource::Configuration).ok());
     let scope = Scope::new(read, Vec::new()).ignoring(&Ownership::new(ignored.collect()));
-    let (empty, expected) = (Tree::new(LiveNode::unread()), ExpectedChildren::default());
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
     let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
     let mut tree = updates.while_reading(session, reading).await?;
     for path in unread {
@@ -68,7 +70,8 @@ pub async fn inspect(
         is_decrypted: &is_decrypted,
     };
     let division = survey.roles(&tree).divide();
-    let (mut roots, mut skipped) = (Vec::new(), division.skipped);
+    let mut roots = Vec::new();
+    let mut skipped = division.skipped;
     for candidate in division.candidates {
         match adopter.adopt(&mut tree, candidate) {
             Ok(root) => roots.push(root),
@@ -92,7 +95,8 @@ async fn known_state(
             .map(|name| tree.add(parent, name, LiveNode::unread()))
             .collect()
     };
-    let (root, mut room) = (tree.root(), LISTINGS_MAX);
+    let root = tree.root();
+    let mut room = LISTINGS_MAX;
     let mut level = add(&mut tree, root, tops);
     for _ in 0..LEVELS_MAX {
         let roles = survey.roles(&tree);
@@ -132,7 +136,8 @@ async fn decrypted(
         )
         .with_hint("run init with the credentials and the release that sync this cluster")
     })?;
-    let (mut all, chroot) = (vec![(ZnodePath::root(), own)], session.chroot());
+    let mut all = vec![(ZnodePath::root(), own)];
+    let chroot = session.chroot();
     if !chroot.is_empty() {
         let above = Session::open(&connection.without_chroot().for_reading()).await?;
         for (end, _) in chroot.match_indices('/') {

@@ -19,7 +19,8 @@ const REASON_MAX: usize = 400;
 ///
 /// Returns the name of each command that ran, with the reason if it failed.
 pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
-    let (mut results, commit) = (Vec::new(), commit_of(receipt));
+    let mut results = Vec::new();
+    let commit = commit_of(receipt);
     let operation = if receipt.is_restore { "restore" } else { "sync" };
     for hook in &syncer.optional_hooks {
         let written: Vec<&ZnodePath> = receipt.plan.iter().flat_map(|plan| hook.written(plan)).collect();
@@ -27,15 +28,10 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
             continue;
         }
         let secret = receipt.plan.iter().map(|plan| &plan.secret);
-        let failure = run(
-            syncer,
-            hook,
-            (&written, has_any(secret, &written)),
-            commit.as_ref(),
-        )
-        .await
-        .err()
-        .map(|(_, why)| why);
+        let failure = run(syncer, hook, &written, has_any(secret, &written), commit.as_ref())
+            .await
+            .err()
+            .map(|(_, why)| why);
         let warning = failure
             .as_ref()
             .map(|why| format!("the {operation} succeeded, but {why}"));
@@ -52,11 +48,13 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
 /// Runs the required commands with these globs, on the paths of `plan` or else on the recorded ones.
 pub(super) async fn run_required(
     syncer: &Syncer,
-    (globs, recorded): (&[String], &BTreeSet<ZnodePath>),
+    globs: &[String],
+    recorded: &BTreeSet<ZnodePath>,
     plan: Option<&Plan>,
     cluster: &ClusterReading,
 ) -> StepResult {
-    let (mut results, commit) = (Vec::new(), cluster.deployed());
+    let mut results = Vec::new();
+    let commit = cluster.deployed();
     let decrypted = cluster.state.decrypted();
     for hook in syncer
         .policy
@@ -76,7 +74,7 @@ pub(super) async fn run_required(
         paths.extend(recorded.iter().filter(is_missing));
         let secret = plan.iter().map(|plan| &plan.secret).chain([&decrypted]);
         results.push(
-            match run(syncer, hook, (&paths, has_any(secret, &paths)), commit.as_ref()).await {
+            match run(syncer, hook, &paths, has_any(secret, &paths), commit.as_ref()).await {
                 Ok(()) => StepResult::Done,
                 Err((ProgramError::Failed { status, .. }, why)) if status.code().is_some() => {
                     StepResult::Refused(format!("the after_sync command {why}"))
@@ -100,7 +98,8 @@ fn has_any<'a>(mut secret: impl Iterator<Item = &'a SecretPaths>, paths: &[&Znod
 async fn run(
     syncer: &Syncer,
     hook: &Hook,
-    (paths, is_secret): (&[&ZnodePath], bool),
+    paths: &[&ZnodePath],
+    is_secret: bool,
     commit: Option<&Revision>,
 ) -> Result<(), (ProgramError, String)> {
     let input: String = paths.iter().map(|path| format!("{path}\n")).collect();

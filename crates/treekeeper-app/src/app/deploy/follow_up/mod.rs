@@ -4,7 +4,7 @@ mod commands;
 
 use treekeeper_core::controller::Round;
 use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::follow_up::{Owed, Step};
+use treekeeper_core::model::follow_up::{FollowUpStep, Owed};
 use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::operation::Receipt;
 use treekeeper_core::solr::{self, CatchUp};
@@ -35,8 +35,8 @@ impl Steps<'_> {
         let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.transactions > 0;
         let plan = receipt.plan.as_deref().filter(|_| is_own);
         for step in &owed.steps {
-            if let Step::Hook { globs, paths } = step {
-                let result = commands::run_required(self.syncer, (globs, paths), plan, cluster).await;
+            if let FollowUpStep::Hook { globs, paths } = step {
+                let result = commands::run_required(self.syncer, globs, paths, plan, cluster).await;
                 round.results.push((step.clone(), result));
             }
         }

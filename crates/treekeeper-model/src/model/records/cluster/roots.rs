@@ -121,7 +121,8 @@ impl Roots {
             };
             list.into_iter().map(name).partition(|name| is_root(name))
         };
-        let ((roots, odd_roots), (orphans, odd_orphans)) = (sorted(lists.roots), sorted(lists.orphans));
+        let (roots, odd_roots) = sorted(lists.roots);
+        let (orphans, odd_orphans) = sorted(lists.orphans);
         Ok(Roots {
             roots: roots.into_iter().collect(),
             orphans,

@@ -373,7 +373,9 @@ impl StateReading {
         };
         match Roots::read(data) {
             Ok(Roots { roots, orphans, odd }) => {
-                (state.roots, state.orphans, state.odd_roots) = (roots, orphans, odd);
+                state.roots = roots;
+                state.orphans = orphans;
+                state.odd_roots = odd;
                 state.roots_version = Some(roots_version);
                 Observed::Known(StateNode::Present(state, version))
             }

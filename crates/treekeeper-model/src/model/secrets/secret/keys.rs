@@ -382,7 +382,8 @@ impl<'a> Scan<'a> {
         if self.bytes.get(comma) != Some(&b',') || !self.looks_secret(name) {
             return inside;
         }
-        let (start, is_quoted) = (start + 1, true);
+        let start = start + 1;
+        let is_quoted = true;
         let value = self.value(
             &Key {
                 name,

@@ -14,7 +14,8 @@ use crate::model::{LiveTree, Properties, SecretPaths, Text, Value, ZnodePath, de
 /// Targets of links stay: they are paths.
 pub fn mask_tree(tree: &mut LiveTree, extra: &SecretNames, decrypted: &SecretPaths) {
     let mask = |id| {
-        let (path, data) = (tree.path(id), &tree.content(id).data);
+        let path = tree.path(id);
+        let data = &tree.content(id).data;
         if decrypted.has(&path) {
             return (id, MASK.as_bytes().to_vec());
         }

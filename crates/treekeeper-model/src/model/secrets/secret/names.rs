@@ -290,7 +290,8 @@ pub(super) struct NameWords {
 impl NameWords {
     /// Splits a name at separators and capital letters.
     pub fn new(name: &str) -> NameWords {
-        let (mut letters, mut edges) = (String::with_capacity(name.len()), vec![0]);
+        let mut letters = String::with_capacity(name.len());
+        let mut edges = vec![0];
         let mut before = None;
         let mut characters = name.chars().peekable();
         while let Some(character) = characters.next() {

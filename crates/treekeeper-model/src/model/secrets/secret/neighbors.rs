@@ -21,7 +21,8 @@ pub struct Neighbors {
 impl Neighbors {
     /// Returns the znodes that can make the data at `path` secret; none for most paths.
     pub fn paths(path: &ZnodePath) -> Vec<ZnodePath> {
-        let (text, mut found) = (path.as_str(), Vec::new());
+        let text = path.as_str();
+        let mut found = Vec::new();
         let mut start = 0;
         for part in text.split(['/', '.']) {
             if is_one_of(part, &VALUES) {

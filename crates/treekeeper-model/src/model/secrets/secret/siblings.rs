@@ -62,7 +62,8 @@ pub fn secret_argument_indexes(items: &[Value], extra: &SecretNames) -> Vec<usiz
         return Vec::new();
     }
     // Join the items into a command line as in a file, and record where each item ends.
-    let (mut command, mut ends) = (String::new(), Vec::with_capacity(items.len()));
+    let mut command = String::new();
+    let mut ends = Vec::with_capacity(items.len());
     for item in items {
         let word = text(item).replace(['"', '\'', '\\', '\n'], "_");
         command.push_str(&format!("\"{word}\", "));

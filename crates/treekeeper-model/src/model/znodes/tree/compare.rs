@@ -42,14 +42,16 @@ impl<T> Tree<T> {
             let children = id.map_or_else(Children::default, |id| tree.children(id));
             children.map(move |child| (tree.name(child), child)).peekable()
         };
-        let (mut olds, mut news) = (named(older, pair.old), named(self, pair.new));
+        let mut olds = named(older, pair.old);
+        let mut news = named(self, pair.new);
         std::iter::from_fn(move || {
             let order = match (olds.peek(), news.peek()) {
                 (Some(old), Some(new)) => old.0.cmp(new.0),
                 (Some(_), None) => Ordering::Less,
                 (None, _) => Ordering::Greater,
             };
-            let (old, new) = (olds.next_if(|_| order.is_le()), news.next_if(|_| order.is_ge()));
+            let old = olds.next_if(|_| order.is_le());
+            let new = news.next_if(|_| order.is_ge());
             let (name, _) = old.or(new)?;
             let [old, new] = [old, new].map(|child| child.map(|(_, id)| id));
             Some((name, Pair { old, new }))
@@ -62,8 +64,10 @@ impl<T> Tree<T> {
     where
         T: PartialEq,
     {
-        let (old, new) = (Some(ROOT), Some(ROOT));
-        let (mut changed, mut stack) = (Vec::new(), vec![Pair { old, new }]);
+        let old = Some(ROOT);
+        let new = Some(ROOT);
+        let mut changed = Vec::new();
+        let mut stack = vec![Pair { old, new }];
         while let Some(pair) = stack.pop() {
             if self.is_same_below(older, pair) {
                 continue;
@@ -91,7 +95,8 @@ impl<T> Tree<T> {
             let branch = self.node(id).branch.as_deref();
             Some((id, branch.filter(|branch| branch.digest.get().is_none())?))
         };
-        let (mut parents_first, mut stack) = (Vec::new(), Vec::from_iter(unhashed(ROOT)));
+        let mut parents_first = Vec::new();
+        let mut stack = Vec::from_iter(unhashed(ROOT));
         while let Some((id, branch)) = stack.pop() {
             parents_first.push((id, branch));
             stack.extend(self.children(id).filter_map(unhashed));

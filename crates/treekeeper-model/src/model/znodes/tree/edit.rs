@@ -2,13 +2,13 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::{Branch, Node, NodeId, PAGE_NODES, Page, Pages, ROOT, Tree, small};
+use super::{Branch, NodeId, PAGE_NODES, Page, Pages, ROOT, Tree, TreeNode, small};
 
 impl<T: Clone> Tree<T> {
     /// Returns the same nodes with other contents.
     pub fn map<U>(self, mut content: impl FnMut(T) -> U) -> Tree<U> {
         let Pages { pages, attached, .. } = Arc::unwrap_or_clone(self.0);
-        let mut of_node = |node: Node<T>| Node {
+        let mut of_node = |node: TreeNode<T>| TreeNode {
             name: node.name,
             parent: node.parent,
             branch: node.branch.map(|branch| {
@@ -117,7 +117,7 @@ impl<T: Clone> Pages<T> {
         let page = Arc::make_mut(&mut self.pages[id / PAGE_NODES]);
         let start = small(page.names.len());
         page.names.push_str(name);
-        page.nodes.push(Node {
+        page.nodes.push(TreeNode {
             name: (start, small(page.names.len())),
             parent,
             branch: None,
@@ -129,7 +129,7 @@ impl<T: Clone> Pages<T> {
         NodeId(small(id))
     }
 
-    fn node_mut(&mut self, id: NodeId) -> &mut Node<T> {
+    fn node_mut(&mut self, id: NodeId) -> &mut TreeNode<T> {
         let page = Arc::make_mut(&mut self.pages[id.0 as usize / PAGE_NODES]);
         &mut page.nodes[id.0 as usize % PAGE_NODES]
     }

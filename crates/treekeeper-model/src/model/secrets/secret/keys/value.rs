@@ -48,7 +48,8 @@ impl Scan<'_> {
             let end = memchr::memmem::find(&rest[2..], &[quote; 3]);
             return end.map_or_else(|| self.end_of_unclosed(start + 2), |length| start + 2 + length);
         }
-        let (mut run, mut is_first_line) = (0, true);
+        let mut run = 0;
+        let mut is_first_line = true;
         for (length, byte) in rest.iter().enumerate() {
             match byte {
                 b'\\' => run += 1,
@@ -109,7 +110,8 @@ impl Scan<'_> {
 
     /// Returns where the brackets close that open at `start`.
     fn end_of_brackets(&self, start: usize) -> usize {
-        let (mut depth, mut at) = (0, start);
+        let mut depth = 0;
+        let mut at = start;
         let searched = self.searched(start);
         while let Some(byte) = searched.get(at - start) {
             match byte {

@@ -43,7 +43,9 @@ impl Scan<'_> {
         if self.extra.names.is_empty() && !may_be_secret(line.as_bytes()) {
             return start;
         }
-        let (mut before, mut place, mut at) = ([""; 4], 0, 0);
+        let mut before = [""; 4];
+        let mut place = 0;
+        let mut at = 0;
         while let Some(gap) = line[at..].find(|it: char| !it.is_ascii_whitespace()) {
             let length = line[at + gap..].find(|it: char| it.is_ascii_whitespace());
             let Some(length) = length else { break };

@@ -111,7 +111,8 @@ fn old_agents_follow_a_new_syncer_which_waits_for_them() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
       host old-1 at <first short> reports: it fails on purpose
-    hint: lift the stop with `treekeeper resume`, or override it with `treekeeper sync --force`
+    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
     scene.said(&["sync", "--force"]);
     let third = scene.session.json("/hosts")["version"].clone();

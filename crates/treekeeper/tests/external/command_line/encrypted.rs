@@ -103,7 +103,7 @@ impl Keyed {
 fn mounts_leaves_and_values_are_decrypted_once_each() {
     let keyed = Keyed::new();
     keyed.commit("one", &[]);
-    assert_snapshot!(keyed.secured.run("plan", 0), @"
+    assert_snapshot!(keyed.secured.run("plan", 0), @r#"
     + /app
           (decrypted data, not shown)
     + /solr
@@ -116,9 +116,9 @@ fn mounts_leaves_and_values_are_decrypted_once_each() {
     + /spring/greeting
           (decrypted data, not shown)
     Plan: 6 to create, 0 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <one short> (branch main):
+    Plan for commit <one short> "Edit" (branch main):
     note: /app and 5 more new znodes get the ACL digest:keeper:cdrwa; only digest:keeper can read them
-    ");
+    "#);
     keyed.secured.run("sync", 0);
     assert_eq!(keyed.runs(), 6);
     let expected = [
@@ -166,18 +166,15 @@ fn without_the_key_reviews_work_and_a_sync_fails() {
     secured.run(&format!("export --snapshot {}", snapshot.display()), 0);
     keyed.commit("two", &[]);
     secured.configure("keeper", "");
-    assert_snapshot!(secured.run("plan", 0), @"
-    ~ /solr/plain.txt
-        ~ text: 1 line changed
-            - 1  visible-one
-            + 1  visible-two
+    assert_snapshot!(secured.run("plan", 0), @r#"
+    ~ /solr/plain.txt: visible-one -> visible-two
     ? /app: encrypted, not compared
     ? /solr/conf.json: encrypted, not compared
     ? /spring/**: encrypted, not compared
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
-    Plan for commit <two short> (branch main):
+    Plan for commit <two short> "Edit" (branch main):
     warning: encrypted, not compared: motto.age cannot be decrypted: the machine configuration has no [decrypt.age] [TK1362]
-    ");
+    "#);
     let against = secured.run(&format!("plan --against {}", snapshot.display()), 0);
     assert!(
         against.contains("? /app: encrypted, not compared")

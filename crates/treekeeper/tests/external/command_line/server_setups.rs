@@ -229,9 +229,9 @@ fn a_quota_that_the_server_enforces() {
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");
     let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
-    assert_snapshot!(scene.words(&checked.stderr), @"
-    Plan for commit <next short> (branch main):
+    assert_snapshot!(scene.words(&checked.stderr), @r#"
+    Plan for commit <next short> "Edit" (branch main):
     error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
-    ");
+    "#);
 }
